@@ -522,6 +522,13 @@ impl Table {
         self.columns.iter().enumerate().filter(|(_, column)| !column.is_dropped)
     }
 
+    /// Lists the positions of the generated columns.
+    pub(crate) fn generated_positions(&self) -> impl Iterator<Item = usize> {
+        let generated =
+            self.live_columns().filter(|(_, column)| matches!(column.default, ColumnDefault::Generated(_)));
+        generated.map(|(position, _)| position)
+    }
+
     /// Returns the position of a column.
     pub(crate) fn column(&self, name: &str) -> SqlResult<usize> {
         let found = self.live_columns().find(|(_, column)| column.name == name);

@@ -25,8 +25,10 @@ const IDLE_CORES_MIN: f64 = 0.2;
 
 /// Each of these tests runs without others. Two saturate all cores themselves, and check that nodes still keep their timeouts.
 /// An upload of S3 passes each piece through several threads, so beside other tests it mostly waits for a core.
+/// The slow clients move 9 GB, which delays the tests that count round trips.
 /// The test of a slow disk compares the latencies of two moments, so the load must be the same at both.
-pub(crate) const ALONE: [&str; 4] = [
+pub(crate) const ALONE: [&str; 5] = [
+    "it::gcs::slow_clients_of_each_protocol_take_little_memory_and_lose_no_byte",
     "it::isolation::the_costliest_requests_of_one_protocol_delay_no_other",
     "it::kafka::a_busy_producer_causes_no_election_and_ends_no_session",
     "it::promises::partial_faults::clients_of_the_other_nodes_do_not_wait_for_a_slow_disk",

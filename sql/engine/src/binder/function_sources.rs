@@ -211,6 +211,13 @@ impl Binder<'_> {
             .at(alias.position));
         }
         let nulls = self.defined_row(alias)?;
+        let types = |modifier| {
+            Some(Vec::from_iter(self.row_type(modifier)?.fields.iter().map(|field| field.sql_type)))
+        };
+        if types(row.modifier).is_some_and(|own| Some(own) != types(nulls.modifier)) {
+            let message = "function return row and query-specified return row do not match";
+            return Err(error_at(SqlState::DATATYPE_MISMATCH, message, alias.position));
+        }
         Ok(Typed {
             scalar: Scalar::Special(SpecialFunction::Reshape, vec![row.scalar, nulls.scalar]),
             modifier: nulls.modifier,

@@ -390,6 +390,14 @@ impl Binder<'_> {
                 let message = "cannot use subquery in COPY FROM WHERE condition";
                 return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
             }
+            let generated = target.table.generated_positions().map(|position| target.first_slot + position);
+            if generated
+                .into_iter()
+                .any(|slot| conditions.iter().any(|own| own.reads(&(slot..slot + 1).into())))
+            {
+                let message = "generated columns are not supported in COPY FROM WHERE conditions";
+                return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
+            }
             let values = target.columns().zip(source.outputs).collect();
             let input = Box::new(NodeKind::Compute { input: Box::new(source.node), values }.into());
             let outputs = target.columns().map(Scalar::Slot).collect();

@@ -16,6 +16,7 @@ use crate::{
     access::Privilege,
     binder::{bind_trigger_condition, store_trigger_condition},
     interruption::RunResult,
+    plan::Scalar,
     schema::{BUILT_IN_TRIGGERS, ParameterType, Table, Trigger},
 };
 
@@ -144,7 +145,18 @@ fn define_trigger(
         }
         None => (None, [false; 2]),
     };
+    // These columns are computed only after the triggers.
+    let reads_generated = |stored| {
+        let new_slot = |position| table.columns.len() + position;
+        let reads = |condition: &Scalar, slot| condition.reads(&(slot..slot + 1).into());
+        bind_trigger_condition(change.state, table, stored).is_ok_and(|condition| {
+            table.generated_positions().any(|position| reads(&condition, new_slot(position)))
+        })
+    };
     let problem = match create.is_for_each_row {
+        true if create.timing == TriggerTiming::Before && condition.as_ref().is_some_and(reads_generated) => {
+            Some("BEFORE trigger's WHEN condition cannot reference NEW generated columns")
+        }
         false if reads_old || reads_new => {
             Some("statement trigger's WHEN condition cannot reference column values")
         }

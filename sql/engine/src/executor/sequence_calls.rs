@@ -102,11 +102,10 @@ impl Executor<'_> {
             SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).into()
         };
         let Some(oid) = arguments.first().and_then(Datum::as_int) else {
-            let last = self.with_sequence_values(|values| {
-                let sequence = self.state.schema.sequences.get(&values.last_oid?)?;
-                values.by_oid.get(&sequence.oid).copied()
-            });
-            return last.ok_or_else(|| undefined("lastval".into()));
+            let last_oid = self.with_sequence_values(|values| values.last_oid);
+            let oid = last_oid.filter(|oid| self.state.schema.sequences.contains_key(oid));
+            let oid = oid.ok_or_else(|| undefined("lastval".into()))?;
+            return self.call_sequence(SpecialFunction::CurrentValue, &[oid.into()]);
         };
         let sequence = u32::try_from(oid).ok().and_then(|oid| self.state.schema.sequences.get(&oid));
         let sequence = sequence.ok_or_else(|| {

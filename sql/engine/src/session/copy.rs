@@ -92,6 +92,11 @@ impl SqlSession {
         if copy.method.is_none() && !is_last {
             copy.method = Some(self.choose_method(&plan, insert, &mut attempts).await?);
         }
+        // In a view, a row counts even if its trigger returns NULL.
+        let counts_all =
+            insert.target.table.is_view() && matches!(insert.source.node.kind, NodeKind::Input { .. });
+        copy.row_count += if counts_all { attempts.input.len() as u64 } else { 0 };
+
         match &mut copy.method {
             Some(CopyMethod::Load(blocks)) => {
                 copy.row_count += attempts.input.len() as u64;
@@ -113,7 +118,9 @@ impl SqlSession {
             Some(CopyMethod::Whole(blocks)) => attempts.spilled_input = std::mem::take(blocks),
             Some(CopyMethod::Batches) | None => {}
         }
-        if let JobOutput::Plan(_, output) = self.run_job(&copy.statement, attempts, false).await? {
+        if let JobOutput::Plan(_, output) = self.run_job(&copy.statement, attempts, false).await?
+            && !counts_all
+        {
             copy.row_count += output.changed;
         }
         Ok(())

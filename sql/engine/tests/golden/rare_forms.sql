@@ -148,3 +148,22 @@ SELECT drain();
 > 2
 DROP TABLE queue;
 > ERROR 2BP01
+
+-- A generated column has no value before the triggers.
+CREATE TABLE doubled (a int, b int GENERATED ALWAYS AS (a * 2) STORED);
+> CREATE TABLE
+CREATE TRIGGER early BEFORE INSERT ON doubled FOR EACH ROW WHEN (NEW.b < 0) EXECUTE FUNCTION skip();
+> ERROR 42P17
+CREATE TRIGGER early BEFORE UPDATE ON doubled FOR EACH ROW WHEN (OLD.b < NEW.a) EXECUTE FUNCTION skip();
+> CREATE TRIGGER
+COPY doubled FROM STDIN WHERE b > 0;
+> ERROR 42P10
+
+SELECT * FROM json_populate_record(ROW(0, 0), '{"a": "x"}') AS q (a text, b text);
+> ERROR 42804
+SELECT * FROM json_populate_record(ROW(0, 0), '{"f1": 1}') AS q (a int, b int);
+> [a int4, b int4]
+> 1|0
+SELECT * FROM json_populate_record(NULL::record, '{"a": 1}') AS q (a int, b int);
+> [a int4, b int4]
+> 1|NULL

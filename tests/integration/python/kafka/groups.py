@@ -151,9 +151,25 @@ def offsets():
     assert time.time() - began > 7.5
 
 
+def unread_topics():
+    create(client, "unread", 1)
+    reader = member("moved-on")
+    soon("the member has its partitions", lambda: (reader.poll(0.05), partitions(reader))[1])
+    places = [TopicPartition(topic, 0, 3) for topic in ["work", "unread"]]
+    reader.commit(offsets=places, asynchronous=False)
+
+    def kept():
+        reader.poll(0.05)
+        return [place.topic for place in reader.committed(places, 20) if place.offset >= 0]
+
+    expect(sorted(kept()), ["unread", "work"])
+    soon("only the offset of the topic that nobody reads expires", lambda: kept() == ["work"], 30)
+    reader.close()
+
+
 if __name__ == "__main__":
     client = admin()
     create(client, "work", 6)
-    for check in [rebalances, dead_member, static_members, changing_topics, offsets]:
+    for check in [rebalances, dead_member, static_members, changing_topics, offsets, unread_topics]:
         check()
     say("done")
