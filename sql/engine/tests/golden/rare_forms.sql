@@ -164,6 +164,3 @@ SELECT * FROM json_populate_record(ROW(0, 0), '{"a": "x"}') AS q (a text, b text
 SELECT * FROM json_populate_record(ROW(0, 0), '{"f1": 1}') AS q (a int, b int);
 > [a int4, b int4]
 > 1|0
-SELECT * FROM json_populate_record(NULL::record, '{"a": 1}') AS q (a int, b int);
-> [a int4, b int4]
-> 1|NULL

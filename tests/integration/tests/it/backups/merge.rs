@@ -81,7 +81,7 @@ fn one_node_has_all_data_of_three_encrypted_nodes_in_two_regions() {
         Command::new(binary()).args(["token", "--data-dir"]).arg(&data).args(key).output().unwrap().stdout;
     let token = String::from_utf8(token).unwrap();
     let join = ["--join", &node.node().to_string(), "--token", token.trim()];
-    let _second = ServerOptions::new("merge-all-two").flags(&join).start();
+    let _second = ServerOptions::new("merge-all-two").flags(&join).flags(&key).start();
     assert!(wait_until_healthy(&node).contains(": 2 nodes"));
 }
 
