@@ -210,6 +210,11 @@ fn value_or_default<'t>(topic: &'t Topic, name: &str) -> Option<&'t str> {
     Some(topic.settings.get(name).map_or(default, String::as_str))
 }
 
+/// Returns whether the topic stores all batches with Zstandard, whatever its producers send.
+pub(crate) fn demands_zstd(topic: &Topic) -> bool {
+    value_or_default(topic, "compression.type") == Some("zstd")
+}
+
 fn number(topic: &Topic, name: &str) -> Option<i64> {
     topic.settings.get(name)?.parse().ok()
 }

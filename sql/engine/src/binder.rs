@@ -21,6 +21,7 @@ mod merge;
 mod modify;
 mod named_arguments;
 mod notes;
+mod padding;
 mod partitions;
 mod policies;
 mod printer;
@@ -214,8 +215,7 @@ pub(crate) fn bind_in_function(
 
 fn is_generated(state: &SessionState, output: &Output) -> bool {
     let (oid, number) = output.origin;
-    let column =
-        state.schema.tables.get(&oid).and_then(|table| table.columns.get(usize::try_from(number - 1).ok()?));
+    let column = state.schema.tables.get(&oid).and_then(|table| table.numbered_column(number.into()));
     column.is_some_and(|column| matches!(column.default, ColumnDefault::Generated(_)))
 }
 
@@ -226,7 +226,7 @@ pub(crate) fn bind_query(
     locals: Option<&Locals<'_>>,
 ) -> SqlResult<Plan> {
     let mut binder = Binder { locals, ..Binder::new(state) };
-    let (action, columns) = binder.result(query, false)?;
+    let (action, columns) = binder.result(query)?;
     binder.into_plan(action, columns)
 }
 
@@ -277,9 +277,9 @@ pub(crate) fn resolve_column_type(state: &SessionState, path: &[String]) -> SqlR
         .filter(|found| matches!(found.base, BaseType::Composite(_)));
     let missing =
         |code, kind| SqlError::new(code, format!("the {kind} of \"{}%TYPE\" does not exist", path.join(".")));
-    let columns =
+    let mut columns =
         state.schema.attributes(found.ok_or_else(|| missing(SqlState::UNDEFINED_TABLE, "relation"))?)?;
-    let found = columns.iter().find(|own| !own.is_dropped && own.name == *column);
+    let found = columns.find(|own| own.name == *column);
     found.map(|own| own.declared()).ok_or_else(|| missing(SqlState::UNDEFINED_COLUMN, "column"))
 }
 
@@ -321,8 +321,11 @@ impl<'a> Binder<'a> {
 
     fn statement(&mut self, statement: &Statement) -> SqlResult<Planned> {
         match statement {
+            Statement::CopyTo { query, table: Some(table), is_whole_table, .. } => {
+                self.copy_to(query, table, *is_whole_table)
+            }
             Statement::Query(query) | Statement::Declare { query, .. } | Statement::CopyTo { query, .. } => {
-                self.result(query, matches!(statement, Statement::CopyTo { is_whole_table: true, .. }))
+                self.result(query)
             }
             Statement::Insert(insert) => self.assert_rows(&insert.asserted_rows)?.insert(insert),
             Statement::Update(update) => self.assert_rows(&update.asserted_rows)?.update(update),
@@ -341,10 +344,39 @@ impl<'a> Binder<'a> {
         }
     }
 
-    /// Binds a query whose rows are the statement's result. `COPY` of a whole table leaves out generated columns.
-    fn result(&mut self, query: &ast::Query, skips_generated: bool) -> SqlResult<Planned> {
+    /// Binds a query whose rows are the statement's result.
+    fn result(&mut self, query: &ast::Query) -> SqlResult<Planned> {
+        self.query(query).and_then(|bound| self.selection(bound))
+    }
+
+    /// Binds the query by which `COPY` reads a table. It has no generated columns, so that `COPY FROM` accepts its rows.
+    fn copy_to(
+        &mut self,
+        query: &ast::Query,
+        name: &ast::QualifiedName,
+        is_whole: bool,
+    ) -> SqlResult<Planned> {
+        if matches!(self.readable(name)?, from::Readable::Table(table) if table.is_view()) {
+            let error = SqlError::new(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("cannot copy from view \"{}\"", name.name),
+            );
+            return Err(error.with_hint("Try the COPY (SELECT ...) TO variant."));
+        }
+
         let mut bound = self.query(query)?;
-        bound.outputs.retain(|output| !(skips_generated && is_generated(self.state, output)));
+        let generated =
+            Vec::from_iter(bound.outputs.extract_if(.., |output| is_generated(self.state, output)));
+        match generated.first().filter(|_| !is_whole) {
+            Some(named) => Err(SqlError::new(
+                SqlState::INVALID_COLUMN_REFERENCE,
+                format!("column \"{}\" is a generated column", named.name),
+            )),
+            None => self.selection(bound),
+        }
+    }
+
+    fn selection(&mut self, bound: query::BoundQuery) -> SqlResult<Planned> {
         let (outputs, columns) = self.result_columns(bound.outputs)?;
         Ok((Action::Select(Rows { node: bound.node, outputs }), Some(columns)))
     }

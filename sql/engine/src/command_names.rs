@@ -1,8 +1,8 @@
 //! Gives each schema change its command tag, such as `CREATE TABLE`.
 
 use sql_syntax::ast::{
-    FunctionName, FunctionStatement, GrantStatement, GrantTarget, NamedDefinition, PolicyAction,
-    RelationKind, RoutineWord, SchemaStatement, TriggerAction,
+    AlterTableAction, FunctionName, FunctionStatement, GrantStatement, GrantTarget, NamedDefinition,
+    PolicyAction, RelationKind, RoutineWord, SchemaStatement, TriggerAction,
 };
 
 /// Returns the name of a statement that cannot run inside a transaction block, and `None` for other
@@ -13,6 +13,12 @@ pub(crate) fn must_run_alone(statement: &SchemaStatement) -> Option<&'static str
             Some(command_name(statement))
         }
         SchemaStatement::CreateIndex(create) if create.is_concurrent => Some("CREATE INDEX CONCURRENTLY"),
+        SchemaStatement::Drop { is_concurrent: true, .. } => Some("DROP INDEX CONCURRENTLY"),
+        SchemaStatement::AlterTable { actions, .. } => {
+            let is_concurrent =
+                |action: &_| matches!(action, AlterTableAction::DetachPartition { is_concurrent: true, .. });
+            actions.iter().any(is_concurrent).then_some("ALTER TABLE ... DETACH CONCURRENTLY")
+        }
         _ => None,
     }
 }

@@ -249,7 +249,7 @@ fn apply(change: &mut Change<'_, '_>, statement: &SchemaStatement) -> RunResult<
         SchemaStatement::Rename { kind, name, if_exists, new_name } => {
             rename::rename_relation(change, *kind, name, *if_exists, new_name)?;
         }
-        SchemaStatement::Drop { kind, names, if_exists, cascade } => {
+        SchemaStatement::Drop { kind, names, if_exists, cascade, .. } => {
             drop::drop_relations(change, *kind, names, *if_exists, *cascade)?;
         }
         SchemaStatement::Truncate { tables, restart_identity, cascade } => {

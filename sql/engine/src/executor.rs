@@ -106,8 +106,7 @@ use crate::{
     kept_cursors::KeptCursors,
     limits::{Canceller, QueryMemory, Reservation, StackLimit},
     notifications::Notification,
-    plan::{Action, BoundIndex, Layout, Measurements, Node, Plan, RowLock, Scalar, ViewAccess},
-    privileges::Protected,
+    plan::{Action, BoundIndex, Layout, Measurements, Node, Plan, RowLock, Scalar},
     progress::Progress,
     results::{Notice, ResultColumn},
     role_changes::RoleChanges,
@@ -358,6 +357,8 @@ pub(crate) struct Effects {
     /// The kept cursors and the modes of constraints that the run leaves, if a function has used them.
     pub(crate) cursors: Option<Arc<KeptCursors>>,
     pub(crate) constraint_modes: Option<ConstraintModes>,
+    /// The OIDs of the labels that were added to existing enum types.
+    pub(crate) new_labels: Vec<u32>,
     /// The `LISTEN` (`true`) and `UNLISTEN` of functions, each with its channel unless it is for all.
     pub(crate) subscriptions: Vec<(bool, Option<String>)>,
     pub(crate) suspended: Option<Box<Suspended>>,
@@ -685,23 +686,7 @@ impl<'a> Executor<'a> {
 
     /// Checks the permissions, and protects the definitions of the tables against concurrent schema changes.
     fn begin_accesses(&self, layout: &Layout) -> RunResult<()> {
-        // The permissions of `etcd.kv` are those of its keys.
-        for (table, privilege) in layout.accesses.iter().filter(|(table, _)| !table.is_etcd()) {
-            self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
-        }
-        for ViewAccess { owner, table, privilege, .. } in &layout.view_accesses {
-            let schema = &self.state.schema;
-            let of_owner = owner.map(|owner| self.state.rights.of_owner(owner));
-            let rights = of_owner.as_ref().unwrap_or(&self.state.rights);
-            // An owner who may change all definitions could also grant the privilege.
-            if owner.is_none() || !rights.may_change_all(&schema.database) {
-                rights.require(schema, Protected::table(table), *privilege)?;
-            }
-        }
-        layout
-            .used_namespaces
-            .iter()
-            .try_for_each(|oid| self.state.rights.require_usage(&self.state.schema, *oid))?;
+        self.state.require_privileges(layout)?;
         self.check_no_placeholders(&layout.read_commit_timestamps)?;
         if self.is_serializable() {
             layout.used_tables().try_for_each(|oid| self.use_definition(oid, None))?;
@@ -715,6 +700,10 @@ impl<'a> Executor<'a> {
             .keys()
             .chain(&layout.changed_views)
             .try_for_each(|oid| self.protect_definition(*oid))?)
+    }
+
+    pub(crate) fn note_new_label(&self, oid: u32) {
+        self.effects.borrow_mut().new_labels.push(oid);
     }
 
     /// Sends a notice, or a warning if it has the code of one.

@@ -6,6 +6,7 @@
 mod actor;
 mod cluster;
 mod objects;
+mod plans;
 mod protected;
 mod switching;
 

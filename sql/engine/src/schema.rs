@@ -150,6 +150,10 @@ pub(crate) struct Table {
     pub(crate) storage: StorageId,
     /// All columns, also dropped ones. A row has one value for each, and other definitions name them by position.
     pub(crate) columns: Vec<Column>,
+    /// The positions of the first columns in the order in which users see them, unless that is the order of `columns`.
+    /// A partition has the positions of its parent, but keeps the order with which it was created.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) column_order: Vec<usize>,
     /// All indexes, also those of the primary key and of unique constraints.
     pub(crate) indexes: Vec<Index>,
     pub(crate) checks: Vec<Check>,
@@ -195,6 +199,15 @@ pub(crate) struct Table {
     pub(crate) comment: Option<String>,
     #[serde(default, skip_serializing_if = "Access::is_default")]
     pub(crate) access: Access,
+}
+
+fn live_in_order<'t>(
+    columns: &'t [Column],
+    order: &'t [usize],
+) -> impl Iterator<Item = (usize, &'t Column)> + Clone {
+    assert!(order.len() <= columns.len());
+    let positions = order.iter().copied().chain(order.len()..columns.len());
+    positions.map(|position| (position, &columns[position])).filter(|(_, column)| !column.is_dropped)
 }
 
 /// The definition of a change stream of Spanner.
@@ -517,9 +530,20 @@ impl Table {
         self.namespace == ETCD
     }
 
-    /// Returns the columns that are not dropped, with their positions.
+    /// Returns the columns that are not dropped, with their positions, in the order in which users see them.
     pub(crate) fn live_columns(&self) -> impl Iterator<Item = (usize, &Column)> + Clone {
-        self.columns.iter().enumerate().filter(|(_, column)| !column.is_dropped)
+        live_in_order(&self.columns, &self.column_order)
+    }
+
+    /// Returns the number by which the catalog names the column at a position. It counts from 1.
+    pub(crate) fn column_number(&self, position: usize) -> i16 {
+        self.column_order.iter().position(|own| *own == position).unwrap_or(position) as i16 + 1
+    }
+
+    /// Returns the column with a [number](Table::column_number), unless it is dropped.
+    pub(crate) fn numbered_column(&self, number: i64) -> Option<&Column> {
+        let place = usize::try_from(number.checked_sub(1)?).ok()?;
+        self.columns.get(*self.column_order.get(place).unwrap_or(&place)).filter(|column| !column.is_dropped)
     }
 
     /// Lists the positions of the generated columns.

@@ -259,6 +259,7 @@ impl SqlEngine {
             partition: None,
             variables,
             constraint_modes: Default::default(),
+            new_labels: Vec::new(),
             user,
             role_changes: Default::default(),
             rights: Arc::new(Rights::new(store, principal)),

@@ -104,7 +104,7 @@ impl<'a> FunctionCall<'a> {
 
     accessor!(int -> i64, Datum::Int(value) => *value);
     accessor!(float -> f64, Datum::Float(value) => *value);
-    accessor!(text -> &'a str, Datum::Text(value) | Datum::Caseless(value) => value);
+    accessor!(text -> &'a str, Datum::Text(value) | Datum::Padded(value, _) | Datum::Caseless(value) => value);
     accessor!(range -> &'a SqlRange, Datum::Range(value) => value);
     accessor!(bytes -> &'a [u8], Datum::Bytes(value) => value);
     accessor!(numeric -> &'a Numeric, Datum::Numeric(value) => value);

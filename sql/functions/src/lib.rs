@@ -46,3 +46,4 @@ pub use resolve::{
 };
 pub use signature::Declared;
 pub use text::collations::text_of_key_function;
+pub use text::padding::{keep_padding_function, show_padding_function};

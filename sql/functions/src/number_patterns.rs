@@ -37,6 +37,8 @@ struct NumberPattern<'a> {
     shift: i32,
     /// The number of digits before `S`.
     before_sign: usize,
+    /// The number of digits after the point that a float can show.
+    reliable_places: Option<usize>,
 }
 
 impl<'a> NumberPattern<'a> {
@@ -107,11 +109,10 @@ impl<'a> NumberPattern<'a> {
     fn cells(&self, number: &str) -> Vec<Option<char>> {
         let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
         let Some(padding) = self.integer.len().checked_sub(integer.len()) else {
-            let hashes = |digits: &[bool]| vec![Some('#'); digits.len()];
-            return hashes(&self.integer)
-                .into_iter()
+            let is_reliable = |place| self.reliable_places.is_none_or(|places| place < places);
+            return std::iter::repeat_n(Some('#'), self.integer.len())
                 .chain(self.has(".").then_some(Some('.')))
-                .chain(hashes(&self.fraction))
+                .chain((0..self.fraction.len()).map(|place| is_reliable(place).then_some('#')))
                 .collect();
         };
         let point = self.has(".").then_some(number.contains('.').then_some('.'));
@@ -224,7 +225,7 @@ fn scientific(number: &Numeric, pattern: &NumberPattern<'_>) -> SqlResult<String
 }
 
 fn to_char(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    let (pattern, of) = (NumberPattern::parse(call.text(1)?)?, call.argument_type(0)?);
+    let (mut pattern, of) = (NumberPattern::parse(call.text(1)?)?, call.argument_type(0)?);
     count_steps(8 * pattern.items.len())?;
     let number = cast(call.value(0).clone(), of, SqlType::NUMERIC, call.environment)?;
     let number = call.pass_on(&[number], &[], |converted| converted.numeric(0).cloned())?;
@@ -234,11 +235,13 @@ fn to_char(call: &FunctionCall<'_>) -> SqlResult<Datum> {
     let (number, places) = (number.multiply(&power_of_ten(pattern.shift)?)?, pattern.fraction.len());
     let text = match *call.value(0) {
         // A float shows only its reliable digits.
-        Datum::Float(float) if float.is_finite() => {
+        Datum::Float(float) => {
             let float = float * 10_f64.powi(pattern.shift);
-            let reliable = if of == SqlType::FLOAT4 { 6_usize } else { 15 }
-                .saturating_sub(format!("{:.0}", float.abs()).len());
-            format!("{float:.0$}", places.min(reliable))
+            let whole =
+                if float.is_finite() { format!("{:.0}", float.abs()) } else { number.abs().to_string() };
+            let reliable = if of == SqlType::FLOAT4 { 6_usize } else { 15 }.saturating_sub(whole.len());
+            pattern.reliable_places = Some(reliable);
+            if float.is_finite() { format!("{float:.0$}", places.min(reliable)) } else { number.to_string() }
         }
         _ => number.round(places as i32)?.to_string(),
     };

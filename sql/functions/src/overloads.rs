@@ -108,13 +108,18 @@ fn assume_known_type<'a>(candidates: &[&'a Signature], arguments: &[SqlType]) ->
     fitting.next().is_none().then_some(first)
 }
 
-/// The type that the polymorphic parameters of one call stand for, unless all their arguments are unknown.
-struct ElementType(Option<SqlType>);
+/// The types that `anyelement` and `anycompatible` stand for in one call, each unless all arguments of its family are unknown.
+#[derive(Default)]
+struct ElementType([Option<SqlType>; 2]);
+
+fn family(declared: Declared) -> usize {
+    matches!(declared, Declared::Compatible | Declared::CompatibleArray).into()
+}
 
 impl ElementType {
     /// Returns `None` if the arguments contradict each other or the parameters.
     fn infer(overload: &Signature, arguments: &[SqlType]) -> Option<Self> {
-        let mut element = None;
+        let mut elements = [None; 2];
         for (index, &given) in arguments.iter().enumerate().filter(|(_, given)| **given != SqlType::UNKNOWN) {
             let declared = overload.parameter(index);
             let found = match declared {
@@ -127,7 +132,7 @@ impl ElementType {
                 Declared::AnyNonArray | Declared::Compatible => given,
                 Declared::AnyArray | Declared::CompatibleArray => given.element()?,
             };
-            element = Some(match element {
+            elements[family(declared)] = Some(match elements[family(declared)] {
                 Some(earlier) if earlier != found => {
                     if !matches!(declared, Declared::Compatible | Declared::CompatibleArray) {
                         return None;
@@ -138,11 +143,11 @@ impl ElementType {
                 _ => found,
             });
         }
-        Some(Self(element))
+        Some(Self(elements))
     }
 
     fn substitute(&self, declared: Declared, given: SqlType) -> SqlResult<SqlType> {
-        let element = match (declared, self.0) {
+        let element = match (declared, self.0[family(declared)]) {
             (Declared::Type(declared), _) => return Ok(declared),
             (Declared::Any, _) => return Ok(if given == SqlType::UNKNOWN { SqlType::TEXT } else { given }),
             (_, Some(element)) => element,
@@ -163,7 +168,7 @@ impl ElementType {
 
 /// Replaces the polymorphic types of an overload that accepts the arguments.
 pub(crate) fn instantiate(overload: &Signature, arguments: &[SqlType]) -> SqlResult<ResolvedFunction> {
-    let element = ElementType::infer(overload, arguments).unwrap_or(ElementType(None));
+    let element = ElementType::infer(overload, arguments).unwrap_or_default();
     let arguments: Vec<SqlType> = (arguments.iter().enumerate())
         .map(|(index, &given)| element.substitute(overload.parameter(index), given))
         .collect::<SqlResult<_>>()?;
@@ -173,7 +178,7 @@ pub(crate) fn instantiate(overload: &Signature, arguments: &[SqlType]) -> SqlRes
         (declared, ..) => element.substitute(declared, SqlType::UNKNOWN)?,
     };
     let column = |&(name, sql_type): &(&'static str, SqlType)| {
-        (name, element.0.filter(|_| sql_type == SqlType::UNKNOWN).unwrap_or(sql_type))
+        (name, element.0[0].filter(|_| sql_type == SqlType::UNKNOWN).unwrap_or(sql_type))
     };
     Ok(ResolvedFunction {
         name: overload.name,

@@ -151,7 +151,7 @@ fn ambiguous_function(name: &str, arguments: &[SqlType]) -> SqlError {
 /// Treats the name of a type as a cast to that type, as in `date(created_at)`.
 fn cast_function(name: &str, arguments: &[SqlType]) -> Option<ResolvedFunction> {
     let (&[from], result) = (arguments, SqlType::from_name(name)?) else { return None };
-    if result == SqlType::UNKNOWN {
+    if result == SqlType::UNKNOWN || (from.is_row() && result.base.is_string()) {
         return None;
     }
     cast_context(from, result)?;

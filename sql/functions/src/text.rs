@@ -12,5 +12,6 @@ pub(crate) mod collations;
 pub(crate) mod formatting;
 pub(crate) mod hashes;
 pub(crate) mod like;
+pub(crate) mod padding;
 pub(crate) mod strings;
 pub(crate) mod trigrams;

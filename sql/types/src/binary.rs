@@ -2,6 +2,7 @@
 
 use crate::datum::Datum;
 use crate::datum::array::{Dimension, SqlArray, check_dimension_count, element_count};
+use crate::datum::padding::write_padded;
 use crate::datum::range::SqlRange;
 use crate::datum::record::{RecordField, SqlRecord, unreadable_record};
 use crate::error::{SqlError, SqlResult};
@@ -268,6 +269,7 @@ pub fn write_binary(datum: &Datum, sql_type: SqlType, out: &mut Vec<u8>) {
         (Datum::Text(text), BaseType::JsonPath | BaseType::Ltree | BaseType::Lquery) => {
             out.extend([JSONB_VERSION].into_iter().chain(text.bytes()))
         }
+        (Datum::Padded(text, spaces), _) => write_padded(text, *spaces, out),
         (Datum::Text(text) | Datum::Caseless(text), _) => out.extend_from_slice(text.as_bytes()),
         (Datum::Range(range), base) => {
             let (flags, values) = range.encode();

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::coercion::{CastContext, cast_context, cast_keeps_value};
 use crate::datum::Datum;
+use crate::datum::padding::drop_padding;
 use crate::datum::record::{RecordField, SqlRecord};
 use crate::environment::Environment;
 use crate::error::{SqlError, SqlResult};
@@ -25,6 +26,8 @@ use crate::{
 
 /// Converts a value as an explicit cast does, without applying a modifier. NULL stays NULL.
 pub fn cast(datum: Datum, from: SqlType, to: SqlType, environment: &dyn Environment) -> SqlResult<Datum> {
+    let loses_padding = from.base == BaseType::Bpchar && to.base != BaseType::Bpchar;
+    let datum = if loses_padding { drop_padding(datum)? } else { datum };
     if datum.is_null() || cast_keeps_value(from, to) {
         return Ok(datum);
     }

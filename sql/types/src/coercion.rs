@@ -87,7 +87,7 @@ fn direct_context(from: BaseType, to: BaseType) -> Option<CastContext> {
     })
 }
 
-/// Returns true if a conversion cannot fail and leaves every datum as it is.
+/// Returns true if a conversion cannot fail and leaves every datum as it is, except for [its padding](crate::Datum::Padded).
 pub fn cast_keeps_value(from: SqlType, to: SqlType) -> bool {
     use BaseType::*;
     match (from.element(), to.is_array) {

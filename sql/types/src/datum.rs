@@ -33,6 +33,8 @@ pub enum Datum {
     Numeric(Numeric),
     /// A value of a text type, `unknown` or `json`. A `char(n)` lacks its trailing spaces. A bit string has the digits 0 and 1.
     Text(Arc<str>),
+    /// A `char` whose type has no length, and the number of its trailing spaces. Only its output has them, as it equals the text.
+    Padded(Arc<str>, u32),
     /// A `citext`, which compares as its lower case does.
     Caseless(Arc<str>),
     /// A `bytea`, or a value of a type with its own encoding, such as [`Inet`](crate::Inet).
@@ -122,7 +124,11 @@ impl Datum {
     }
 
     pub fn as_str(&self) -> Option<&str> {
-        if let Self::Text(text) | Self::Caseless(text) = self { Some(text) } else { None }
+        if let Self::Text(text) | Self::Padded(text, _) | Self::Caseless(text) = self {
+            Some(text)
+        } else {
+            None
+        }
     }
 
     /// Returns the length of a text or a byte string in bytes, and 0 for other values.
@@ -147,6 +153,8 @@ impl Datum {
             + match self {
                 Self::Numeric(number) => number.memory_bytes(),
                 Self::Text(text) | Self::Caseless(text) => COUNTER_BYTES + text.len(),
+                // The spaces count, because the output must fit too.
+                Self::Padded(text, spaces) => COUNTER_BYTES + text.len() + *spaces as usize,
                 Self::Range(range) => {
                     COUNTER_BYTES
                         + range.bounds().iter().map(|bound| bound.value.memory_bytes()).sum::<usize>()
@@ -201,7 +209,7 @@ impl Datum {
             Self::Int(_) => 0x20,
             Self::Float(_) => 0x30,
             Self::Numeric(_) => 0x38,
-            Self::Text(_) => rank::TEXT,
+            Self::Text(_) | Self::Padded(..) => rank::TEXT,
             Self::Bytes(_) => rank::BYTES,
             Self::Date(_) => rank::DATE,
             Self::Time(_) => rank::TIME,
@@ -247,7 +255,9 @@ impl Ord for Datum {
                 left.partial_cmp(right).unwrap_or_else(|| left.is_nan().cmp(&right.is_nan()))
             }
             (Self::Numeric(left), Self::Numeric(right)) => left.cmp(right),
-            (Self::Text(left), Self::Text(right)) => left.cmp(right),
+            (Self::Text(left) | Self::Padded(left, _), Self::Text(right) | Self::Padded(right, _)) => {
+                left.cmp(right)
+            }
             (Self::Bytes(left), Self::Bytes(right)) => left.cmp(right),
             (Self::Date(left), Self::Date(right)) => left.cmp(right),
             (Self::Interval(left), Self::Interval(right)) => left.cmp(right),

@@ -38,7 +38,7 @@ pub fn write_key(datum: &Datum, out: &mut Vec<u8>) {
         Datum::Enum(value) => write_integer(value.rank, out),
         Datum::Float(float) => out.extend(ordered_bits(*float).to_be_bytes()),
         Datum::Numeric(number) => write_numeric(number, out),
-        Datum::Text(text) => put_escaped(out, text.as_bytes()),
+        Datum::Text(text) | Datum::Padded(text, _) => put_escaped(out, text.as_bytes()),
         Datum::Caseless(text) => put_escaped(out, String::from_iter(folded(text)).as_bytes()),
         Datum::Range(range) => match range.places() {
             Some(places) => places.into_iter().for_each(|place| write_place(place, out)),

@@ -2,7 +2,7 @@
 
 use crate::calendar::{Interval, check_timestamp, is_finite_timestamp};
 use crate::datum::Datum;
-use crate::datum::padding::max_characters;
+use crate::datum::padding::{drop_padding, max_characters, padded_text};
 use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
 use crate::sql_type::{BaseType, MAX_TIME_PRECISION, SqlType, precision_and_scale};
@@ -11,16 +11,17 @@ use crate::{ZonedTime, bits, vector};
 /// Identifiers and values of the type `name` are cut to this length.
 pub const MAX_NAME_BYTES: usize = 63;
 
-/// Builds a value of a string type: `char(n)` loses its trailing spaces, and `name` is cut to 63 bytes.
+/// Builds a value of a string type: a `char` only counts its trailing spaces, and `name` is cut to 63 bytes.
 pub(crate) fn string_value(base: BaseType, text: &str) -> Datum {
-    if base == BaseType::Citext {
-        return Datum::Caseless(text.into());
+    match base {
+        BaseType::Citext => Datum::Caseless(text.into()),
+        BaseType::Bpchar => {
+            let trimmed = text.trim_end_matches(' ');
+            padded_text(trimmed.into(), text.len() - trimmed.len())
+        }
+        BaseType::Name => Datum::text(&text[..text.floor_char_boundary(MAX_NAME_BYTES)]),
+        _ => Datum::text(text),
     }
-    Datum::text(match base {
-        BaseType::Bpchar => text.trim_end_matches(' '),
-        BaseType::Name => &text[..text.floor_char_boundary(MAX_NAME_BYTES)],
-        _ => text,
-    })
 }
 
 /// Rounds or cuts a value for a modifier. Only an explicit cast may cut off characters other than spaces.
@@ -31,13 +32,14 @@ pub fn apply_modifier(datum: Datum, sql_type: SqlType, modifier: i32, is_explici
         Datum::Array(_) => {
             datum.map_elements(|element| apply_modifier(element, base.into(), modifier, is_explicit))?
         }
+        Datum::Padded(..) => apply_modifier(drop_padding(datum)?, sql_type, modifier, is_explicit)?,
         Datum::Text(text) if matches!(base, BaseType::Varchar | BaseType::Bpchar) => {
             let Some((end, _)) = text.char_indices().nth(max_characters(modifier)) else { return Ok(datum) };
             if !is_explicit && text[end..].bytes().any(|byte| byte != b' ') {
                 let message = format!("value too long for type {}", SqlType::from(base).display(modifier));
                 return Err(SqlError::new(SqlState::STRING_DATA_RIGHT_TRUNCATION, message));
             }
-            string_value(base, &text[..end])
+            drop_padding(string_value(base, &text[..end]))?
         }
         Datum::Text(digits) if base.is_bit_string() => {
             bits::fit(digits, base, modifier as usize, is_explicit)?

@@ -11,14 +11,16 @@ use num_bigint::BigInt;
 use crate::calendar::Interval;
 use crate::datum::Datum;
 use crate::datum::array::{Dimension, SqlArray, check_dimension_count};
+use crate::datum::padding::write_padded;
 use crate::datum::range::SqlRange;
 use crate::datum::record::{RecordField, SqlRecord};
 use crate::error::{SqlError, SqlResult};
 use crate::json::{Jsonb, MAX_JSON_DEPTH};
 use crate::key::{timestamp_bits, timestamp_of_bits};
+use crate::modifier::string_value;
 use crate::numeric::Numeric;
 use crate::sql_state::SqlState;
-use crate::sql_type::SqlType;
+use crate::sql_type::{BaseType, SqlType};
 
 // Tags without a body.
 const NULL: u8 = 0x00;
@@ -52,6 +54,7 @@ const BOUNDED_ARRAY: u8 = 0x68;
 const RECORD: u8 = 0x69;
 const RANGE: u8 = 0x6a;
 const CASELESS: u8 = 0x6b;
+const PADDED: u8 = 0x6c;
 // Tags that occur only within a JSON document, before a number of items. Its scalars use the tags above.
 const JSON_ARRAY: u8 = 0x70;
 const JSON_OBJECT: u8 = 0x71;
@@ -73,6 +76,11 @@ pub fn write_stored(datum: &Datum, out: &mut Vec<u8>) {
         }
         Datum::Numeric(number) => write_numeric(number, out),
         Datum::Text(text) => write_bytes(TEXT, text.as_bytes(), out),
+        Datum::Padded(text, spaces) => {
+            let mut body = Vec::new();
+            write_padded(text, *spaces, &mut body);
+            write_bytes(PADDED, &body, out);
+        }
         Datum::Caseless(text) => write_bytes(CASELESS, text.as_bytes(), out),
         Datum::Range(range) => {
             let (flags, values) = range.encode();
@@ -250,6 +258,7 @@ fn read_datum(decoder: &mut Decoder<'_>, depth: usize) -> Result<Datum, DecodeEr
         tag @ (ARRAY | VECTOR | BOUNDED_ARRAY) if depth < MAX_DEPTH => {
             read_sql_array(tag, Decoder::new(decoder.bytes(WHAT)?), depth + 1)?
         }
+        PADDED => string_value(BaseType::Bpchar, decoder.str(WHAT)?),
         CASELESS => Datum::Caseless(decoder.str(WHAT)?.into()),
         RANGE if depth < MAX_DEPTH => {
             let mut body = Decoder::new(decoder.bytes(WHAT)?);

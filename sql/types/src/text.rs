@@ -14,6 +14,7 @@ use core_types::hex_digits;
 
 pub use self::interval_input::parse_zone_interval;
 pub(crate) use self::scalar::{byte_to_char, char_to_byte};
+use crate::datum::padding::write_padded;
 use crate::datum::record::unreadable_record;
 use crate::environment::Environment;
 use crate::error::{SqlError, SqlResult};
@@ -142,6 +143,7 @@ pub fn write_text(datum: &Datum, sql_type: SqlType, environment: &dyn Environmen
         Datum::Int(integer) => append(out, integer),
         Datum::Float(value) => write_float(base, *value, out),
         Datum::Numeric(number) => append(out, number),
+        Datum::Padded(text, spaces) => write_padded(text, *spaces, out),
         Datum::Text(text) | Datum::Caseless(text) => out.extend_from_slice(text.as_bytes()),
         Datum::Range(range) => {
             range::write(range, base.range_subtype().unwrap_or(sql_type), environment, out)

@@ -28,8 +28,12 @@ use crate::{
     },
     quotas::Direction,
     service::broker_id,
+    topic_settings,
     wire::{Encode, Pieces, Writer},
 };
+
+/// First version of Fetch that allows Zstandard.
+const ZSTD_VERSION: i16 = 10;
 
 /// Maximum size of the batches in a response, unless the first batch is larger.
 const MAX_BYTES: usize = 8 << 20;
@@ -203,6 +207,11 @@ impl<'a> Pass<'a> {
         wanted: &FetchPartition,
     ) -> Result<PartitionData, KafkaError> {
         let (permit, group) = self.call.partition(topic, wanted.partition, Action::Read)?;
+        if self.call.version < ZSTD_VERSION
+            && topic.as_ref().is_ok_and(|topic| topic_settings::demands_zstd(topic))
+        {
+            return Err(ErrorCode::UnsupportedCompressionType.into());
+        }
         let data = if group == RAFT_GROUP {
             self.retry_after = self.retry_after.min(OFFSETS_RETRY);
             let found = match self.is_full() {
@@ -312,11 +321,6 @@ impl<'a> Pass<'a> {
         let (permit, group) = self.call.partition(topic, wanted.partition, Action::Read)?;
         let searched = Searched { call: self.call, topic, index: wanted.partition };
         let bounds = searched.bounds(wanted.current_leader_epoch)?;
-        if (0..bounds.leader_epoch).contains(&wanted.current_leader_epoch) && self.call.service.is_restored()
-        {
-            // The consumer then learns the new epoch, and checks its position with OffsetForLeaderEpoch.
-            return Err(ErrorCode::FencedLeaderEpoch.into());
-        }
         if wanted.fetch_offset > bounds.offsets.end {
             // A later leader may have this offset. The consumer must not give up its position then.
             searched.bounds_after(searched.barrier(), wanted.current_leader_epoch).await?;

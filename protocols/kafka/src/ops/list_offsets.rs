@@ -116,11 +116,16 @@ impl Searched<'_> {
         self.topic.as_ref().is_ok_and(|topic| topic.id == offsets_topic::ID) && self.index == 0
     }
 
-    /// Returns the bounds as this node knows them. Fails if the client knows a later leader than this node.
+    /// Returns the bounds as this node knows them. Fails if the client knows another epoch of the leader than this node.
     pub(super) fn bounds(self, known_epoch: i32) -> Result<PartitionBounds, KafkaError> {
         let (permit, group) = self.call.partition(self.topic, self.index, Action::Read)?;
         let bounds = self.call.service.store.logs.bounds(permit, group).map_err(KafkaError::of_partition)?;
-        if known_epoch > bounds.leader_epoch { Err(ErrorCode::UnknownLeaderEpoch.into()) } else { Ok(bounds) }
+        match known_epoch {
+            // The consumer then learns the new epoch, and checks its position with OffsetForLeaderEpoch.
+            0.. if known_epoch < bounds.leader_epoch => Err(ErrorCode::FencedLeaderEpoch.into()),
+            _ if known_epoch > bounds.leader_epoch => Err(ErrorCode::UnknownLeaderEpoch.into()),
+            _ => Ok(bounds),
+        }
     }
 
     /// Begins to make sure that no other node has become the leader.

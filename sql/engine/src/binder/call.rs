@@ -9,11 +9,12 @@ use sql_types::{BaseType, CastContext, Datum, SqlError, SqlResult, SqlState, Sql
 
 use super::{
     Binder, Typed,
-    coercion::{common_padding, is_allowed},
+    coercion::is_allowed,
     collations::{Derivation, chooses_key, distinct_order, order_arguments, text_of_key},
     defined_calls::DefinedCall,
     error_at,
     from::column_in_slot,
+    padding::{shown_padding, unify_padding},
     select::SORT_KEYS,
     spanner::{is_shared_function, refuse_commit_timestamp},
     types_of,
@@ -213,9 +214,7 @@ impl Binder<'_> {
             }
             _ if fills_rows(name) => self.function(name, arguments, at).map(|row| self.checked_row(row)),
             _ if SEE_PADDING.contains(&name) => {
-                let padded =
-                    arguments.into_iter().map(|value| self.padded(value)).collect::<SqlResult<_>>()?;
-                self.function(name, padded, at)
+                self.function(name, arguments.into_iter().map(shown_padding).collect(), at)
             }
             _ => self.function(name, arguments, at),
         }
@@ -225,16 +224,6 @@ impl Binder<'_> {
     pub(super) fn checked_row(&mut self, row: Typed) -> Typed {
         let declared = row.sql_type.into();
         self.checked(row, declared)
-    }
-
-    /// Converts a `char(n)`, which is kept without trailing spaces, to a text of n characters. Other values stay.
-    pub(super) fn padded(&mut self, value: Typed) -> SqlResult<Typed> {
-        // The modifier of `char(n)` is n + 4.
-        let (SqlType::BPCHAR, modifier @ 5.., at) = (value.sql_type, value.modifier, value.position) else {
-            return Ok(value);
-        };
-        let length = Typed::new(Scalar::Constant((modifier - 4).into()), SqlType::INT4, at);
-        self.function("rpad", vec![value, length], at)
     }
 
     pub(super) fn function(&mut self, name: &str, mut arguments: Vec<Typed>, at: usize) -> SqlResult<Typed> {
@@ -286,11 +275,11 @@ impl Binder<'_> {
             .into_iter()
             .flat_map(|found| found.labels());
         self.count_work(labels.clone().count())?;
-        let mut values = labels.map(|label| Datum::enum_value(label.rank, &label.text));
+        let mut values = labels.map(|label| self.state.value_of_label(label));
         let (value, result) = match name {
-            "enum_range" => (Some(Datum::array(values.collect())), sql_type.array()),
-            "enum_first" => (values.next(), sql_type),
-            _ => (values.next_back(), sql_type),
+            "enum_range" => (Some(Datum::array(values.collect::<SqlResult<_>>()?)), sql_type.array()),
+            "enum_first" => (values.next().transpose()?, sql_type),
+            _ => (values.next_back().transpose()?, sql_type),
         };
         let message = format!("enum {sql_type} contains no values");
         let value =
@@ -321,7 +310,7 @@ impl Binder<'_> {
     pub(super) fn bind_arguments(
         &mut self,
         function: ResolvedFunction,
-        values: Vec<Typed>,
+        mut values: Vec<Typed>,
     ) -> SqlResult<(Call, i32)> {
         if COMPARE_ELEMENTS.contains(&function.name) {
             self.require_similar_rows(&values)?;
@@ -330,8 +319,9 @@ impl Binder<'_> {
             BaseType::Record => self.common_row_type(&values)?,
             // A `char(n)` is kept without its padding, so a result that is one of the arguments needs their length.
             base if base == SqlType::BPCHAR.base => {
-                let passed = values.iter().zip(&function.arguments).filter(|(_, needed)| needed.base == base);
-                common_padding(passed.map(|(value, _)| value))
+                let passed =
+                    values.iter_mut().zip(&function.arguments).filter(|(_, needed)| needed.base == base);
+                unify_padding(passed.map(|(value, _)| value))
             }
             _ => -1,
         };

@@ -4,13 +4,19 @@ use sql_types::{
     BaseType, CastContext, SqlResult, SqlState, SqlType, cast, cast_context, cast_keeps_value, common_type,
 };
 
-use super::{Binder, Typed, collations::Derivation, error_at, types_of};
+use super::{
+    Binder, Typed,
+    collations::Derivation,
+    error_at,
+    padding::{kept_padding, unify_padding},
+    types_of,
+};
 use crate::plan::Scalar;
 
 impl Binder<'_> {
     /// Converts a value with a cast that the caller knows to be allowed. A parameter without a type gets this type.
     pub(super) fn convert(&mut self, value: Typed, to: SqlType) -> SqlResult<Scalar> {
-        let Typed { scalar, sql_type: mut from, position, .. } = value;
+        let Typed { scalar, sql_type: mut from, modifier, position, .. } = value;
         if let (Scalar::Parameter(number), SqlType::UNKNOWN, Some(types)) =
             (&scalar, from, &mut self.parameters)
         {
@@ -26,7 +32,8 @@ impl Binder<'_> {
         if let Some(notes) = self.notes.as_mut().filter(|_| from != to && scalar.is_simple()) {
             notes.conversions.entry(position).or_default().push((from, to));
         }
-        if from == to || cast_keeps_value(from, to) {
+        let loses_padding = from.base == BaseType::Bpchar && modifier < 0;
+        if from == to || (cast_keeps_value(from, to) && !loses_padding) {
             return Ok(scalar);
         }
         if let Scalar::Constant(constant) = &scalar {
@@ -121,6 +128,8 @@ impl Binder<'_> {
             return Ok(self.function("bit", vec![value, Typed::new(length, SqlType::INT4, at)], at)?.scalar);
         }
         let fits = modifier < 0 || (value.sql_type, value.modifier) == target;
+        let value =
+            if sql_type.base == BaseType::Bpchar && modifier < 0 { kept_padding(value) } else { value };
         let scalar = self.convert(value, sql_type)?;
         Ok(if fits {
             scalar
@@ -143,7 +152,7 @@ impl Binder<'_> {
     /// Converts values to their common type. Returns them with this type, and with the modifier if all have the same.
     pub(super) fn unify(
         &mut self,
-        values: Vec<Typed>,
+        mut values: Vec<Typed>,
         construct: &str,
     ) -> SqlResult<(Vec<Scalar>, (SqlType, i32))> {
         if self.is_googlesql() {
@@ -155,7 +164,7 @@ impl Binder<'_> {
         let first = values.first().map_or(-1, |first| first.modifier);
         let modifier = match to.base {
             BaseType::Record => self.common_row_type(&values)?,
-            base if base == SqlType::BPCHAR.base => common_padding(&values),
+            BaseType::Bpchar => unify_padding(&mut values),
             _ if values.iter().all(|value| (value.sql_type, value.modifier) == (to, first)) => first,
             _ => -1,
         };
@@ -178,14 +187,6 @@ impl Binder<'_> {
         let message = format!("could not identify an equality operator for type {}", value.sql_type);
         Err(error_at(SqlState::UNDEFINED_FUNCTION, message, value.position))
     }
-}
-
-/// Returns the modifier that all values have if they are `char(n)` or arrays of it, and otherwise -1. NULL fits each length.
-pub(super) fn common_padding<'v>(values: impl IntoIterator<Item = &'v Typed>) -> i32 {
-    let values = values.into_iter().filter(|value| value.scalar != Scalar::NULL);
-    let modifiers =
-        values.map(|value| if value.sql_type.base == SqlType::BPCHAR.base { value.modifier } else { -1 });
-    modifiers.reduce(|one, other| if one == other { one } else { -1 }).unwrap_or(-1)
 }
 
 pub(super) fn is_allowed(from: SqlType, to: SqlType, context: CastContext) -> bool {

@@ -106,7 +106,7 @@ impl Binder<'_> {
     ) -> SqlResult<Typed> {
         // Patterns see the trailing spaces of a `char(n)`.
         if matches!(symbol.trim_start_matches('!'), "~~" | "~~*" | "~" | "~*") {
-            left = left.map(|left| self.padded(left)).transpose()?;
+            left = left.map(super::padding::shown_padding);
         }
         let right = self.expression(right)?;
         let mut operands: Vec<_> = left.into_iter().chain([right]).collect();
@@ -177,6 +177,9 @@ impl Binder<'_> {
         right: Vec<Typed>,
         at: usize,
     ) -> SqlResult<Scalar> {
+        if left.is_empty() && right.is_empty() {
+            return Err(error_at(SqlState::FEATURE_NOT_SUPPORTED, "cannot compare rows of zero length", at));
+        }
         let comparison = comparison(symbol, at)?;
         let mut pairs = self.comparable_pairs(symbol, left, right, at)?;
         let compare = |pair| Scalar::Compare(comparison, Box::new(pair));

@@ -9,7 +9,8 @@ use sql_syntax::ast::{CallExpr, ExprKind, ParameterMode};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
-    Binder, Planned, Typed, bind_stored, collations::Derivation, error_at, from::column_in_slot, types_of,
+    Binder, Planned, Typed, bind_stored, collations::Derivation, error_at, from::column_in_slot,
+    padding::kept_padding, types_of,
 };
 use crate::{
     plan::{Action, Call, Node, Rows, Scalar, SpecialFunction},
@@ -147,7 +148,11 @@ impl Binder<'_> {
         positions: &[usize],
         given: &[Typed],
     ) -> SqlResult<DefinedCall> {
-        let converted = self.convert_all(given.to_vec(), &resolved.arguments)?;
+        // A parameter has no length.
+        let passed = given.iter().cloned().zip(&resolved.arguments);
+        let passed = passed
+            .map(|(value, to)| if to.base == value.sql_type.base { kept_padding(value) } else { value });
+        let converted = self.convert_all(passed.collect(), &resolved.arguments)?;
         let (mut arguments, mut types) = (Vec::new(), Vec::new());
         for (position, parameter) in
             function.parameters.iter().enumerate().filter(|(_, parameter)| parameter.is_input())
@@ -166,7 +171,7 @@ impl Binder<'_> {
                         self.state,
                         &Table::default(),
                         default,
-                        Some(parameter.declared.in_call(function.element_type(&types)).target()),
+                        Some(function.type_in_call(parameter.declared, &types).target()),
                     )?
                 }
             };
@@ -174,11 +179,8 @@ impl Binder<'_> {
             arguments.push(scalar);
             types.push(sql_type);
         }
-        let modifier = if function.returns_outputs() {
-            self.add_row_type(function.output_fields(function.element_type(&types)))?
-        } else {
-            -1
-        };
+        let modifier =
+            if function.returns_outputs() { self.add_row_type(function.output_fields(&types))? } else { -1 };
         (resolved.arguments, resolved.is_strict) = (types, function.is_strict);
         (resolved.is_volatile, resolved.is_immutable) =
             (function.volatility == 'v', function.volatility == 'i');

@@ -1,7 +1,7 @@
 //! Binds `MERGE` as a join of its source with its table, and a list of actions for the joined rows.
 
 use sql_syntax::ast::{MergeAction, MergeClause, MergeStatement, PolicyCommand, TriggerEvent};
-use sql_types::{SqlError, SqlResult};
+use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{Binder, Planned, modify::fit_positions, writable::Writable};
 use crate::{
@@ -21,6 +21,12 @@ fn event_of(action: &MergeAction) -> Option<(TriggerEvent, Privilege)> {
 
 impl Binder<'_> {
     pub(super) fn merge(&mut self, merge: &MergeStatement) -> SqlResult<Planned> {
+        if merge.with.as_ref().is_some_and(|with| with.is_recursive) {
+            return Err(SqlError::new(
+                SqlState::SYNTAX_ERROR,
+                "WITH RECURSIVE is not supported for MERGE statement",
+            ));
+        }
         self.push_level("FROM");
         self.with_clause(merge.with.as_ref())?;
         let mut privileges = Vec::from_iter(

@@ -229,6 +229,10 @@ impl Binder<'_> {
             .zip(clause.target.as_ref())
             .map(|(view, key)| view.table_key(key))
             .transpose()?;
+        // The outcome tells whether a key exists, so the privilege and the policies for reading apply.
+        if clause.target.is_some() && self.state.dialect == sql_syntax::Dialect::Postgresql {
+            self.references.push(target.key_slot());
+        }
         let table = &target.table;
         let mut indexes = BTreeMap::from([(
             table.oid,
@@ -301,7 +305,14 @@ impl Binder<'_> {
             }
             None => self.scan(target.clone())?,
         };
-        let sources = self.sources(Some(rows), others)?;
+        let (sources, outer_slots) = self.with_outer_slots(|binder| binder.sources(Some(rows), others))?;
+        if outer_slots.iter().any(|slot| target.all().contains(slot)) {
+            let message = format!(
+                "invalid reference to FROM-clause entry for table \"{}\"",
+                alias.unwrap_or(&name.name)
+            );
+            return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message));
+        }
         Ok((writable, target, sources.filtered(self.where_clause(filter)?)))
     }
 

@@ -91,6 +91,10 @@ impl Binder<'_> {
                     SqlState::SYNTAX_ERROR,
                     "WITH TIES cannot be specified without ORDER BY clause",
                 ));
+            } else if query.limit.as_ref().is_some_and(|limit| limit.kind == ExprKind::Literal(Literal::Null))
+            {
+                let message = "row count cannot be null in FETCH FIRST ... WITH TIES clause";
+                return Err(SqlError::new(SqlState::INVALID_ROW_COUNT_IN_LIMIT_CLAUSE, message));
             }
             bound.node = self.first_with_ties(bound.node, offset.as_ref(), count)?;
         }

@@ -88,7 +88,8 @@ pub(crate) fn table_rules(state: &SessionState, table: Arc<Table>) -> SqlResult<
         trigger.condition.as_ref().map(|stored| bind_trigger_condition(state, &table, stored)).transpose()
     };
     let trigger_conditions = table.triggers.iter().map(condition).collect::<SqlResult<_>>()?;
-    let fields = fields_of(if table.triggers.is_empty() { &[] } else { &table.columns });
+    let fields =
+        fields_of(table.live_columns().map(|(_, column)| column).take_while(|_| !table.triggers.is_empty()));
     let (bounds, leaves) = (
         partition_conditions(state, &state.schema, &table, 0)?,
         state.schema.leaves(&table).into_iter().map(|leaf| leaf.oid).collect(),

@@ -291,6 +291,9 @@ impl Binder<'_> {
                 if relation.witness.is_some() {
                     let message = "FOR UPDATE cannot be applied to the nullable side of an outer join";
                     return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+                } else if target.table.is_materialized_view() {
+                    let message = format!("cannot lock rows in materialized view \"{}\"", target.table.name);
+                    return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
                 }
                 locks.push(RowLock { target, mode, wait: clause.wait });
             }

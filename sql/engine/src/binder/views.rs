@@ -27,7 +27,7 @@ pub(crate) fn store_query(
 ) -> SqlResult<(StoredExpression, Vec<ResultColumn>)> {
     let mut binder = Binder::new(state);
     (binder.notes, binder.is_defining) = (Some(Default::default()), true);
-    let (_, columns) = binder.result(query, false)?;
+    let (_, columns) = binder.result(query)?;
     let notes = binder.notes.take().unwrap_or_default();
     let stored = text.map_or_else(
         || print_query(&binder, &notes, query),

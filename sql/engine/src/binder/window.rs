@@ -6,9 +6,10 @@ use sql_types::{CastContext, SqlError, SqlResult, SqlState, SqlType};
 
 use super::{
     Binder, Typed,
-    coercion::{common_padding, is_allowed},
+    coercion::is_allowed,
     collations::{chooses_key, text_of_key},
     error_at,
+    padding::unify_padding,
     scope::NamedWindow,
     types_of,
 };
@@ -182,7 +183,7 @@ impl Binder<'_> {
             let result = bound.function.result;
             return Ok((WindowCall::Aggregate { call: bound, filter }, (result, modifier)));
         }
-        let values = self.expressions(&call.arguments)?;
+        let mut values = self.expressions(&call.arguments)?;
         let types = types_of(&values);
         let Some(function) = window_function(name) else {
             resolve_function(name, &types).map_err(|error| error.at(at))?;
@@ -202,8 +203,8 @@ impl Binder<'_> {
             let message = "could not determine polymorphic type because input has type unknown";
             return Err(error_at(SqlState::DATATYPE_MISMATCH, message, at));
         }
-        let passed = values.iter().zip(&needed).filter(|(_, needed)| **needed == result);
-        let modifier = common_padding(passed.map(|(value, _)| value));
+        let passed = values.iter_mut().zip(&needed).filter(|(_, needed)| **needed == result);
+        let modifier = unify_padding(passed.map(|(value, _)| value));
         Ok((WindowCall::Function(function, self.convert_all(values, &needed)?), (result, modifier)))
     }
 }

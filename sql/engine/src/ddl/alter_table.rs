@@ -129,7 +129,14 @@ fn check_partition_rules(
         {
             "cannot alter a column of a partition key"
         }
-        _ => return Ok(()),
+        DropConstraint { name, .. }
+            if is_only
+                && table.partitions().next().is_some()
+                && matches!(find_constraint(table, name), Some(ConstraintPlace::Check(_))) =>
+        {
+            "cannot remove constraint from only the partitioned table when partitions exist"
+        }
+        _ => return partitions::check_action(table, action, is_only),
     };
     Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message))
 }
@@ -201,7 +208,7 @@ pub(super) fn apply_actions(
             AlterTableAction::AttachPartition { name, bound } => {
                 partitions::attach(change, oid, name, bound)?
             }
-            AlterTableAction::DetachPartition(name) => partitions::detach(change, oid, name)?,
+            AlterTableAction::DetachPartition { name, .. } => partitions::detach(change, oid, name)?,
             AlterTableAction::Tune { column: None } => {}
             AlterTableAction::SetTriggers { choice, firing } => {
                 super::triggers::set_firing(change, oid, choice, *firing)?

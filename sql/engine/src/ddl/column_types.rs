@@ -123,7 +123,9 @@ fn conversion(
 
 /// Returns true if every stored value of the old column is the right value of the new column too.
 fn keeps_values(old: &Column, new: &Column) -> bool {
-    if new.domain.is_some() && new.domain != old.domain {
+    // Only a `char` without a length stores the number of its trailing spaces.
+    let counts_spaces = |column: &Column| column.sql_type.base == BaseType::Bpchar && column.modifier < 0;
+    if (new.domain.is_some() && new.domain != old.domain) || counts_spaces(old) != counts_spaces(new) {
         return false;
     } else if old.sql_type != new.sql_type {
         return new.modifier == -1
@@ -160,8 +162,12 @@ fn check_default(change: &mut Change<'_, '_>, table: &Table, new: &Column) -> Ru
 /// Fails if a view, a policy, a trigger or a generated column uses the column.
 fn check_users(schema: &DatabaseSchema, table: &Table, position: usize) -> SqlResult<()> {
     let name = &table.columns[position].name;
-    if let Some(view) =
-        schema.views_with(|query| query.read_columns().any(|read| read == (table.oid, position))).next()
+    if let Some(view) = schema
+        .views_with(|query| {
+            query.read_columns().any(|read| read == (table.oid, position))
+                || super::dependencies::calls_for_rows(schema, query, table.oid)
+        })
+        .next()
     {
         let message = "cannot alter type of a column used by a view or rule";
         let detail = format!("rule _RETURN on view {} depends on column \"{name}\"", view.name);

@@ -39,11 +39,9 @@ pub(super) fn copy_columns<'a>(
     };
     change.require_privilege(table.oid, Privilege::Select)?;
     let first = change.table(oid)?.columns.len();
-    let moved = table
-        .columns
-        .iter()
-        .scan(first, |next, column| Some(std::mem::replace(next, *next + usize::from(!column.is_dropped))));
-    let model = Model { moved: moved.collect(), table: table.clone(), included: &clause.included };
+    let mut moved = vec![usize::MAX; table.columns.len()];
+    table.live_columns().zip(first..).for_each(|((position, _), new)| moved[position] = new);
+    let model = Model { moved, table: table.clone(), included: &clause.included };
     for (position, column) in table.live_columns() {
         let copy = Column {
             default: ColumnDefault::Null,

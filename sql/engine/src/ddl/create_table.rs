@@ -81,7 +81,7 @@ pub(super) fn create_table_as(change: &mut Change<'_, '_>, create: &CreateTableA
             .schema
             .tables
             .get(&column.table_oid)
-            .and_then(|table| table.columns.get(usize::try_from(column.column_number - 1).ok()?));
+            .and_then(|table| table.numbered_column(column.column_number.into()));
         change.column_mut(oid, position)?.domain =
             source.filter(|source| source.sql_type == column.sql_type).and_then(|source| source.domain);
     }

@@ -206,17 +206,17 @@ fn dependents(change: &Change<'_, '_>, object: Object) -> SqlResult<Dependents> 
     Ok(found)
 }
 
+/// Returns whether a query calls a function whose result has the row type of a table.
+pub(super) fn calls_for_rows(schema: &DatabaseSchema, query: &StoredExpression, table: u32) -> bool {
+    let mut called = query.objects().filter_map(|oid| schema.functions.get(&oid));
+    called.any(|function| function.result.in_call(SqlType::TEXT).definition() == Some(table))
+}
+
 /// Lists the functions whose bodies read a column, and the views and functions that get its table's rows from a function.
 /// These name the fields of such rows by their positions, so they need all columns.
 fn indirect_readers(change: &Change<'_, '_>, table: u32, position: usize) -> Vec<Object> {
     let schema = &change.schema;
-    let returns_rows = |oid: u32| {
-        schema
-            .functions
-            .get(&oid)
-            .is_some_and(|own| own.result.in_call(SqlType::TEXT).definition() == Some(table))
-    };
-    let has_rows = |stored: &StoredExpression| stored.objects().any(returns_rows);
+    let has_rows = |stored: &StoredExpression| calls_for_rows(schema, stored, table);
     let name = schema.tables.get(&table).map_or("", |table| &table.columns[position].name);
     let reads = |body: &StoredExpression| {
         let is_named = body.written().is_some_and(|text| mentions(&text.to_lowercase(), name, true));

@@ -78,6 +78,7 @@ pub(super) fn add_label(
         _ => return Err(SqlError::unsupported("adding so many enum labels at the same place").into()),
     };
     labels.insert(place, EnumLabel { oid: change.new_oid(oid)?, text: text.into(), rank });
+    change.executor.note_new_label(labels[place].oid);
     *kind_mut(change, oid)? = TypeKind::Enum(labels);
     Ok(())
 }

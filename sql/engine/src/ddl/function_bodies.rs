@@ -1,8 +1,8 @@
-//! Ties a body after `RETURN` or `BEGIN ATOMIC` to the objects that it names.
+//! Checks the bodies of new functions, and ties one after `RETURN` or `BEGIN ATOMIC` to the objects that it names.
 //!
 //! Queries are stored like those of views, and follow each renaming. Other statements stay text, so what they name keeps its name.
 
-use sql_syntax::plpgsql::{Source, Step};
+use sql_syntax::plpgsql::{Program, Source, Step};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType};
 
 use super::change::Change;
@@ -14,6 +14,33 @@ use crate::{
     stored_expression::{Piece, StoredExpression},
     system::SessionState,
 };
+
+/// Fails if a `RETURN` in PL/pgSQL does not fit the function's result.
+pub(super) fn check_returns(function: &Function, program: &Program) -> SqlResult<()> {
+    assert!(function.is_plpgsql);
+    let has_outputs = function.parameters.iter().any(|parameter| parameter.is_output());
+    let takes_value = !(has_outputs || function.returns_set || function.returns_nothing());
+
+    let problem = |step: &Step| match step {
+        Step::Return(Some(_)) if function.is_procedure => {
+            Some((SqlState::SYNTAX_ERROR, "RETURN cannot have a parameter in a procedure"))
+        }
+        Step::Return(Some(_)) if !takes_value => Some((
+            SqlState::DATATYPE_MISMATCH,
+            "RETURN cannot have a parameter in a function with OUT parameters, or that returns void or a set",
+        )),
+        Step::Return(None) if takes_value => {
+            Some((SqlState::SYNTAX_ERROR, "missing expression after RETURN"))
+        }
+        Step::ReturnNext(_) | Step::ReturnQuery(_) if !function.returns_set => Some((
+            SqlState::DATATYPE_MISMATCH,
+            "cannot use RETURN NEXT or RETURN QUERY in a non-SETOF function",
+        )),
+        _ => None,
+    };
+    let found = program.instructions.iter().find_map(|instruction| problem(&instruction.step));
+    found.map_or(Ok(()), |(code, message)| Err(SqlError::new(code, message)))
+}
 
 /// Returns the stored form of the statements in the body of `function`, which `state` must know.
 pub(super) fn store_body(state: &SessionState, function: &Function) -> SqlResult<StoredExpression> {

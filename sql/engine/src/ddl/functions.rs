@@ -17,7 +17,7 @@ use super::{
     columns::is_assignable,
     dependencies::Object,
     drop::{drop_objects, require_dropper},
-    function_bodies::store_body,
+    function_bodies::{check_returns, store_body},
     owners::new_access,
 };
 use crate::{
@@ -212,9 +212,11 @@ fn result_type(
                 .or(needed)
                 .ok_or_else(|| invalid_definition("function result type must be specified"))?,
         };
-    let is_polymorphic =
-        |is_input| parameters.iter().any(|own| own.is_input() == is_input && own.declared.is_polymorphic());
-    if (result.is_polymorphic() || is_polymorphic(false)) && !is_polymorphic(true) {
+    let is_open = |declared: ParameterType| {
+        declared.is_polymorphic()
+            && !parameters.iter().any(|own| own.is_input() && own.declared.is_in_family_of(declared))
+    };
+    if parameters.iter().map(|own| own.declared).chain([result]).any(is_open) {
         return Err(invalid_definition("cannot determine result data type"));
     } else if result == ParameterType::TRIGGER && !create.is_plpgsql {
         return Err(invalid_definition("SQL functions cannot return type trigger"));
@@ -342,8 +344,7 @@ pub(super) fn check_signature(change: &Change<'_, '_>, function: &Function) -> S
 
 /// Fails if the calls in stored expressions might not fit the new definition.
 fn check_replacement(change: &Change<'_, '_>, old: &Function, new: &Function) -> SqlResult<()> {
-    let outputs =
-        |function: &Function| function.returns_outputs().then(|| function.output_fields(SqlType::TEXT));
+    let outputs = |function: &Function| function.returns_outputs().then(|| function.output_fields(&[]));
     let inputs = || old.inputs().zip(new.inputs());
     let problem = if (old.is_procedure, old.aggregate.is_some())
         != (new.is_procedure, new.aggregate.is_some())
@@ -404,7 +405,9 @@ fn apply_options(state: &SessionState, function: &mut Function, options: &Functi
 /// It then returns the session in which it has done so.
 fn check_body(change: &Change<'_, '_>, function: &Function) -> SqlResult<Option<SessionState>> {
     let program = compile_function(change.state, function)?;
-    if function.is_plpgsql || function.inputs().any(|parameter| parameter.declared.is_polymorphic()) {
+    if function.is_plpgsql {
+        return check_returns(function, &program).map(|()| None);
+    } else if function.inputs().any(|parameter| parameter.declared.is_polymorphic()) {
         return Ok(None);
     }
     let mut schema = change.schema.clone();
@@ -432,21 +435,18 @@ fn check_result(state: &SessionState, function: &Function, program: &Program) ->
         _ if function.returns_nothing() => return Ok(()),
         true if matches!(columns[..], [only] if only.base.is_row()) => return Ok(()),
         true if function.returns_outputs() => {
-            function.output_fields(SqlType::TEXT).iter().map(|field| field.sql_type).collect()
+            function.output_fields(&[]).iter().map(|field| field.sql_type).collect()
         }
         true if result == SqlType::RECORD && !columns.is_empty() => return Ok(()),
-        true if result != SqlType::RECORD => state
-            .schema
-            .attributes(result)?
-            .iter()
-            .filter(|column| !column.is_dropped)
-            .map(|column| column.sql_type)
-            .collect(),
+        true if result != SqlType::RECORD => {
+            state.schema.attributes(result)?.map(|column| column.sql_type).collect()
+        }
         _ => vec![result],
     };
-    // A literal without a type has become text.
+    // A literal without a type has become text. Only in a stored body, it gets the type of the result.
+    let may_be_literal = |from: SqlType| from == SqlType::TEXT && function.body_path.is_some();
     if columns.len() != expected.len()
-        || columns.iter().zip(expected).any(|(from, to)| *from != SqlType::TEXT && !is_assignable(*from, to))
+        || columns.iter().zip(expected).any(|(from, to)| !may_be_literal(*from) && !is_assignable(*from, to))
     {
         return Err(invalid_definition(format!(
             "return type mismatch in function declared to return {}",

@@ -50,6 +50,9 @@ pub(super) fn set_partition_key(
             return Err(invalid("cannot use generated column in partition key"));
         }
     }
+    if key.expressions().any(|expression| expression.columns().is_empty()) {
+        return Err(invalid("cannot use constant expression as partition key"));
+    }
     for column in &key.columns {
         let collation =
             column.collation.as_ref().or_else(|| table.columns[column.position()?].collation.as_ref());

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use sql_syntax::ast::{BoundClause, PartitionKeyClause, QualifiedName};
+use sql_syntax::ast::{
+    AlterTableAction, BoundClause, PartitionKeyClause, QualifiedName, TableConstraintKind,
+};
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{
@@ -22,6 +24,40 @@ use crate::{
 
 fn wrong_table(message: String) -> SqlError {
     SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
+}
+
+/// Fails if an action of `ALTER TABLE` has a form that a partitioned table, or a partition, does not take.
+pub(super) fn check_action(table: &Table, action: &AlterTableAction, is_only: bool) -> SqlResult<()> {
+    let is_copy = |name: &String| {
+        table.foreign_keys.iter().any(|key| key.name == *name && table.original_of(key.oid).is_some())
+    };
+    let has_default = table
+        .partitioning
+        .iter()
+        .flat_map(|own| own.partitions.values())
+        .any(|bound| *bound == PartitionBound::Default);
+    let (code, message) = match action {
+        AlterTableAction::AddConstraint(constraint)
+            if table.partitioning.is_some()
+                && matches!(constraint.kind, TableConstraintKind::ForeignKey(_))
+                && (is_only || constraint.is_not_valid) =>
+        {
+            (
+                SqlState::WRONG_OBJECT_TYPE,
+                "cannot use ONLY or NOT VALID for a foreign key on a partitioned table",
+            )
+        }
+        AlterTableAction::SetDeferral { constraint, .. } if is_copy(constraint) => (
+            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+            "cannot alter a constraint that a partition has from its parent",
+        ),
+        AlterTableAction::DetachPartition { is_concurrent: true, .. } if has_default => (
+            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
+            "cannot detach partitions concurrently when a default partition exists",
+        ),
+        _ => return Ok(()),
+    };
+    Err(SqlError::new(code, message))
 }
 
 /// Adds an empty partition and returns its OID, or `None` if the statement is skipped.
@@ -50,6 +86,15 @@ pub(super) fn attach(
         return Err(wrong_table(format!("\"{}\" is already a partition", table.name)).into());
     } else if change.schema.ancestors(&parent).chain([&parent]).any(|above| above.oid == table.oid) {
         return Err(SqlError::new(SqlState::DUPLICATE_TABLE, "circular inheritance not allowed").into());
+    }
+    let attached = change.schema.with_descendants(&table);
+    if let Some(key) = parent.foreign_keys.iter().find(|key| attached.iter().any(|own| own.oid == key.parent))
+    {
+        let message = format!(
+            "cannot attach table \"{}\" as a partition because it is referenced by foreign key \"{}\"",
+            table.name, key.name
+        );
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).into());
     }
     let moved = positions_in(&parent, &table)?;
     if table.columns.len() != parent.columns.len()
@@ -143,11 +188,8 @@ fn positions_in(parent: &Table, table: &Table) -> SqlResult<Vec<usize>> {
     extra.map_or(Ok(moved), |(_, column)| Err(mismatch(&column.name, "is not found in the parent")))
 }
 
-/// Rewrites a table so that its columns have the positions that they have in the parent, where dropped columns left other gaps.
+/// Rewrites a table so that its columns have the positions that they have in the parent. Users see them in the order as before.
 fn move_columns(change: &mut Change<'_, '_>, old: &Table, parent: &Table, moved: &[usize]) -> RunResult<()> {
-    if !old.live_columns().map(|(position, _)| moved[position]).is_sorted() {
-        return Err(SqlError::unsupported("attaching a table that has its columns in another order").into());
-    }
     let schema = &change.schema;
     let is_read =
         !expressions_with(change, old.oid).is_empty() || schema.references_to(old.oid).next().is_some();
@@ -160,12 +202,21 @@ fn move_columns(change: &mut Change<'_, '_>, old: &Table, parent: &Table, moved:
         || old.row_deletion.is_some()
     {
         return Err(SqlError::unsupported(
-            "attaching a table that other objects depend on, where either table has dropped columns,",
+            "attaching a table that other objects depend on, if its columns have other positions than in the parent,",
         )
         .into());
     }
     let table = change.table_mut(old.oid)?;
     table.columns = parent.columns.iter().map(column_of_partition).collect();
+    table.column_order = old.live_columns().map(|(position, _)| moved[position]).collect();
+    if table.column_order.is_sorted() {
+        table.column_order.clear();
+    } else {
+        table
+            .column_order
+            .extend((0..parent.columns.len()).filter(|position| parent.columns[*position].is_dropped));
+        assert_eq!(table.column_order.len(), table.columns.len());
+    }
     for (position, column) in old.live_columns() {
         let default = match &column.default {
             ColumnDefault::Generated(stored) => ColumnDefault::Generated(stored.with_positions(moved)),

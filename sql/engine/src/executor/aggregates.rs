@@ -45,7 +45,7 @@ impl Executor<'_> {
             .aggregate
             .as_ref()
             .ok_or_else(|| SqlError::internal(format!("{} is not an aggregate", function.name)))?;
-        let state_type = steps.state.in_call(function.element_type(&call.function.arguments)).sql_type;
+        let state_type = function.type_in_call(steps.state, &call.function.arguments).sql_type;
         let types = [&[state_type], &call.function.arguments[..]].concat();
         let transition = self.resolve_step(&steps.transition, &types)?;
         let finisher =

@@ -16,9 +16,10 @@ use crate::{
     index_entries::index_prefix,
     interruption::RunResult,
     key_operations::{Encoded, KeyRead, KeySpan, SpanEnd, find_columns, find_named, find_table},
+    keys::prefix_range,
     plan::Layout,
     results::ResultColumn,
-    rows::decode_into,
+    rows::{StoredRow, decode_into},
     schema::{Index, Table},
     system::SessionState,
 };
@@ -104,6 +105,20 @@ fn check_covered(table: &Table, index: &Index, positions: &[usize]) -> SqlResult
     }
 }
 
+fn is_float(sql_type: SqlType) -> bool {
+    matches!(sql_type, SqlType::FLOAT4 | SqlType::FLOAT8)
+}
+
+fn is_nan(value: &Datum) -> bool {
+    matches!(value, Datum::Float(number) if number.is_nan())
+}
+
+/// Returns the error for a read whose result depends on the place of NaN, which is first in Spanner's keys and last in ours.
+fn misplaced_nan() -> SqlError {
+    SqlError::unsupported("reading or deleting several keys among which one has NaN")
+        .with_hint("Use a statement.")
+}
+
 /// The keys with `from <= key < to`.
 struct KeyRange {
     from: Vec<u8>,
@@ -147,6 +162,24 @@ impl Executor<'_> {
         keys: &dyn Encoded<KeySpan>,
         visit: RowVisitor<'_>,
     ) -> RunResult<()> {
+        let ranges = self.key_ranges(table, index, keys)?;
+        let has_floats = index.columns.iter().any(|column| is_float(column.sql_type(table)));
+        let is_exact = matches!(ranges[..], [KeyRange { is_single: true, .. }]);
+        let visit = &mut |key: bytes::Bytes, stored: bytes::Bytes| {
+            if !has_floats || is_exact {
+                return visit(key, stored);
+            }
+            let row = StoredRow::decode(&self.state.schema, table, key.clone(), &stored)?;
+            let values = self.index_values(table, index, &row.values)?.unwrap_or_default();
+            if values.iter().any(is_nan) {
+                return Err(misplaced_nan().into());
+            }
+            let flow = visit(key, stored)?;
+            if flow == Flow::Stop {
+                self.require_no_nan_beside(table, index, &values)?;
+            }
+            Ok(flow)
+        };
         let visit_range = |KeyRange { from, to, is_single }| match (
             self.clip(index.storage.unwrap_or(table.storage), (from, to)),
             is_single,
@@ -157,7 +190,22 @@ impl Executor<'_> {
             }
             (range, false) => self.visit_rows(table, Some(index), range, visit),
         };
-        for_each(self.key_ranges(table, index, keys)?, visit_range).map(drop)
+        for_each(ranges, visit_range).map(drop)
+    }
+
+    /// Fails if an entry begins like `values`, and goes on with NaN. Spanner would have it on the other side of these values.
+    fn require_no_nan_beside(&self, table: &Table, index: &Index, values: &[Datum]) -> RunResult<()> {
+        let columns = index.columns.iter().take(values.len()).enumerate();
+        for (place, _) in columns.filter(|(_, column)| is_float(column.sql_type(table))) {
+            let start = [&values[..place], &[Datum::Float(f64::NAN)]].concat();
+            let range = prefix_range(index_prefix(table, index, &start));
+            if is_nan(&values[place])
+                || self.visit_rows(table, Some(index), range, &mut |_, _| Ok(Flow::Stop))? == Flow::Stop
+            {
+                return Err(misplaced_nan().into());
+            }
+        }
+        Ok(())
     }
 
     /// Returns ascending, disjoint ranges of the entries with these keys.
@@ -176,6 +224,8 @@ impl Executor<'_> {
         for span in keys.decode(&types, self.state) {
             let range = match span? {
                 KeySpan::Range(start, end) => {
+                    self.require_no_nan_beside(table, index, &start.values)?;
+                    self.require_no_nan_beside(table, index, &end.values)?;
                     KeyRange { from: bound(start, true), to: bound(end, false), is_single: false }
                 }
                 KeySpan::Key(values) => {

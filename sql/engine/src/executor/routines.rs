@@ -57,18 +57,19 @@ impl Executor<'_> {
         arguments: &[Datum],
     ) -> RunResult<RoutineFrame> {
         self.state.rights.require(&self.state.schema, Protected::function(function), Privilege::Execute)?;
-        let (element, mut arguments) = (function.element_type(&resolved.arguments), arguments.iter());
+        let (types, mut arguments) = (&resolved.arguments[..], arguments.iter());
         let mut variables = Vec::new();
         for parameter in
             function.parameters.iter().filter(|parameter| function.is_plpgsql || parameter.is_input())
         {
-            let declared = parameter.declared.in_call(element);
+            let declared = function.type_in_call(parameter.declared, types);
             let value = parameter.is_input().then(|| arguments.next()).flatten();
             value.map(|value| self.check_type(value, declared)).transpose()?;
             variables.push((declared, value.cloned().unwrap_or_default()));
         }
-        let result = DeclaredType { sql_type: resolved.result, ..function.result.in_call(element) };
-        let outputs = function.returns_outputs().then(|| function.output_fields(element));
+        let result =
+            DeclaredType { sql_type: resolved.result, ..function.type_in_call(function.result, types) };
+        let outputs = function.returns_outputs().then(|| function.output_fields(types));
         let mut frame = RoutineFrame::new(self.compiled(function, 0)?, variables, result, outputs);
         frame.collation = resolved.collation;
         Ok(frame)

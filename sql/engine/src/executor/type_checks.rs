@@ -51,7 +51,7 @@ impl Executor<'_> {
             return Ok(());
         }
         self.stack.check()?;
-        let attributes = schema.attributes(declared.sql_type)?.iter().filter(|column| !column.is_dropped);
+        let attributes = schema.attributes(declared.sql_type)?;
         for element in value.as_array().unwrap_or(std::slice::from_ref(value)) {
             if let Datum::Record(row) = element {
                 attributes

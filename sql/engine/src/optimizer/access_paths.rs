@@ -294,9 +294,14 @@ fn key_bound(test: Test<'_>, columns: &[SortKey]) -> KeyBound {
 /// Returns whether the entries of a secondary index give all needed values, from their keys, `INCLUDE` or the primary key.
 fn has_needed_values(scan: &Scan, index: &Index) -> bool {
     let table = &scan.target.table;
+    // A key lacks the trailing spaces that a `char` without a length counts.
+    let is_whole_in_key = |column: &crate::schema::Column| {
+        is_key_readable(column.sql_type)
+            && (column.sql_type != sql_types::SqlType::BPCHAR || column.modifier >= 0)
+    };
     let has = |index: &Index, needed: usize| {
         index.positions().any(|column| column == needed)
-            && index.positions().all(|column| is_key_readable(table.columns[column].sql_type))
+            && index.positions().map(|position| &table.columns[position]).all(is_whole_in_key)
     };
     let is_given = |needed: usize| match index.positions().any(|column| column == needed) {
         _ if index.included.contains(&needed) => true,

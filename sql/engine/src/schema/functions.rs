@@ -120,6 +120,13 @@ impl ParameterType {
         !matches!(self.accepted(), Declared::Type(_))
     }
 
+    /// Returns whether both types are polymorphic, and have the same element in each call.
+    pub(crate) fn is_in_family_of(self, other: ParameterType) -> bool {
+        let is_compatible =
+            |own: ParameterType| matches!(own.accepted(), Declared::Compatible | Declared::CompatibleArray);
+        self.is_polymorphic() && other.is_polymorphic() && is_compatible(self) == is_compatible(other)
+    }
+
     /// Returns the type in a call whose polymorphic types have this `element`.
     pub(crate) fn in_call(self, element: SqlType) -> DeclaredType {
         match (self, self.accepted()) {
@@ -155,20 +162,20 @@ impl Function {
         if self.is_procedure { "procedure" } else { "function" }
     }
 
-    /// Returns the type that the polymorphic types stand for, in a call whose inputs have these types.
-    pub(crate) fn element_type(&self, arguments: &[SqlType]) -> SqlType {
-        let found = self.inputs().zip(arguments).find(|(parameter, _)| parameter.declared.is_polymorphic());
-        found.map_or(SqlType::TEXT, |(parameter, given)| match parameter.declared.accepted() {
+    /// Returns what a declared type stands for in a call whose first inputs have the types `arguments`.
+    pub(crate) fn type_in_call(&self, declared: ParameterType, arguments: &[SqlType]) -> DeclaredType {
+        let found = self.inputs().zip(arguments).find(|(input, _)| input.declared.is_in_family_of(declared));
+        declared.in_call(found.map_or(SqlType::TEXT, |(input, given)| match input.declared.accepted() {
             Declared::AnyArray | Declared::CompatibleArray => given.element().unwrap_or(*given),
             _ => *given,
-        })
+        }))
     }
 
-    /// Describes the output parameters as the fields of a row.
-    pub(crate) fn output_fields(&self, element: SqlType) -> Arc<[RecordField]> {
+    /// Describes the output parameters as the fields of a row, in a call whose inputs have the types `arguments`.
+    pub(crate) fn output_fields(&self, arguments: &[SqlType]) -> Arc<[RecordField]> {
         let field = |(parameter, number): (&Parameter, usize)| RecordField {
             name: if parameter.name.is_empty() { format!("column{number}") } else { parameter.name.clone() },
-            sql_type: parameter.declared.in_call(element).sql_type,
+            sql_type: self.type_in_call(parameter.declared, arguments).sql_type,
             modifier: -1,
             collation: None,
         };

@@ -83,15 +83,15 @@ impl DeclaredType {
 }
 
 /// Describes columns as the fields of a row.
-pub(crate) fn fields_of(columns: &[Column]) -> Arc<[RecordField]> {
-    let live = columns.iter().filter(|column| !column.is_dropped);
-    live.map(|&Column { ref name, sql_type, modifier, ref collation, .. }| RecordField {
-        name: name.clone(),
-        collation: collation.clone(),
-        sql_type,
-        modifier,
-    })
-    .collect()
+pub(crate) fn fields_of<'c>(columns: impl Iterator<Item = &'c Column>) -> Arc<[RecordField]> {
+    columns
+        .map(|&Column { ref name, sql_type, modifier, ref collation, .. }| RecordField {
+            name: name.clone(),
+            collation: collation.clone(),
+            sql_type,
+            modifier,
+        })
+        .collect()
 }
 
 impl UserType {
@@ -232,21 +232,22 @@ impl DatabaseSchema {
         }
     }
 
-    /// Returns the attributes of a composite type, or all columns of a table.
-    pub(crate) fn attributes(&self, sql_type: SqlType) -> SqlResult<&[Column]> {
+    /// Returns the attributes of a composite type, or the columns of a table, without the dropped ones.
+    pub(crate) fn attributes(&self, sql_type: SqlType) -> SqlResult<impl Iterator<Item = &Column> + Clone> {
         let oid = definition_of(sql_type).unwrap_or_default();
-        match (self.tables.get(&oid), self.types.get(&oid).map(|found| &found.kind)) {
-            (Some(table), _) => Ok(&table.columns),
-            (_, Some(TypeKind::Composite(columns))) => Ok(columns),
-            _ => Err(SqlError::undefined_type(sql_type.oid())),
-        }
+        let (columns, order) = match (self.tables.get(&oid), self.types.get(&oid).map(|found| &found.kind)) {
+            (Some(table), _) => (&table.columns, &table.column_order[..]),
+            (_, Some(TypeKind::Composite(columns))) => (columns, &[][..]),
+            _ => return Err(SqlError::undefined_type(sql_type.oid())),
+        };
+        Ok(super::live_in_order(columns, order).map(|(_, column)| column))
     }
 
     /// Returns whether values of a type may have attributes with domains.
     pub(crate) fn has_domains_in(&self, sql_type: SqlType) -> bool {
         let has_domain = |column: &Column| column.domain.is_some() || column.sql_type.base.is_row();
         matches!(sql_type.base, BaseType::Composite(_))
-            && self.attributes(sql_type).is_ok_and(|columns| columns.iter().any(has_domain))
+            && self.attributes(sql_type).is_ok_and(|mut columns| columns.any(has_domain))
     }
 
     /// Returns the type with this OID, if it exists.

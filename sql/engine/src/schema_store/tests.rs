@@ -95,6 +95,7 @@ fn sequences_keep_their_stored_form() {
 #[test]
 fn tables_keep_their_stored_form() {
     let table = Table {
+        column_order: Vec::new(),
         is_populated: None,
         partition_of: None,
         partitioning: None,

@@ -34,9 +34,7 @@ impl SqlSession {
         } else {
             self.take_snapshot().await?;
             let plan = self.plan(prepared, &mut attempts).await?;
-            for (table, privilege) in &plan.layout.accesses {
-                self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)?;
-            }
+            self.state.require_privileges(&plan.layout)?;
             (plan, None)
         };
         self.supervisor().leave_worker().await?;

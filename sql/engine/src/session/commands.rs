@@ -16,7 +16,7 @@ use crate::{
     interruption::read_only_error,
     kept_cursors::undefined_cursor,
     results::{CommandTag, LaterRows, ResultColumn, ResultRows},
-    schema::{Relation, undefined_relation},
+    schema::{Relation, Table, undefined_relation},
 };
 
 pub(super) fn into_rows(outcome: StatementOutcome) -> SqlResult<ResultRows> {
@@ -132,9 +132,12 @@ impl SqlSession {
                     })?;
                 }
                 self.take_snapshot().await?;
-                name.iter()
-                    .try_for_each(|name| self.check_reindexed(name, *is_index))
-                    .map(|()| StatementOutcome::done("REINDEX"))
+                if let Some(name) = name
+                    && self.reindexed_table(name, *is_index, *is_concurrent)?.partitioning.is_some()
+                {
+                    self.require_alone("REINDEX of a partitioned table")?;
+                }
+                Ok(StatementOutcome::done("REINDEX"))
             }
             Statement::Split { name, is_index, keys } => {
                 let tag = if *is_index { "ALTER INDEX" } else { "ALTER TABLE" };
@@ -169,7 +172,12 @@ impl SqlSession {
     }
 
     /// Checks the name in `REINDEX`, which has nothing else to do: an index keeps no dead entries.
-    fn check_reindexed(&self, name: &QualifiedName, is_index: bool) -> SqlResult<()> {
+    fn reindexed_table(
+        &self,
+        name: &QualifiedName,
+        is_index: bool,
+        is_concurrent: bool,
+    ) -> SqlResult<&Table> {
         match (
             self.state
                 .schema
@@ -181,7 +189,10 @@ impl SqlSession {
                 Err(SqlError::unsupported("REINDEX of an invalid index")
                     .with_hint("Drop the index and create it again."))
             }
-            (Relation::Index(..), true) | (Relation::Table(_), false) => Ok(()),
+            (Relation::Index(_, index), true) if is_concurrent && index.is_exclusion() => {
+                Err(SqlError::unsupported("concurrent index creation for exclusion constraints"))
+            }
+            (Relation::Index(table, _), true) | (Relation::Table(table), false) => Ok(table),
             _ => Err(SqlError::new(
                 SqlState::WRONG_OBJECT_TYPE,
                 format!("\"{}\" is not {}", name.name, if is_index { "an index" } else { "a table" }),

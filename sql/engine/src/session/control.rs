@@ -306,6 +306,7 @@ impl SqlSession {
         self.services.advisory_locks.lock().roll_back_to(0);
         self.state.variables.end_transaction();
         self.state.constraint_modes = ConstraintModes::default();
+        self.state.new_labels.clear();
         self.state.role_changes.0.clear();
         self.state.row_numbers.lock().clear();
         if self.variables_memory.bytes() > 0 {

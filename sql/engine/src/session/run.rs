@@ -552,6 +552,7 @@ impl SqlSession {
                 .map_or(Ok(()), |name| Err(duplicate_cursor(name)))?;
             self.state.cursors = cursors;
         }
+        self.state.new_labels.extend(effects.new_labels);
         if let Some(modes) = effects.constraint_modes {
             self.state.constraint_modes = modes;
         }

@@ -27,8 +27,9 @@ pub(super) fn comments(names: Names<'_>) -> impl Iterator<Item = Comment<'_>> {
     let constraints = constraints(names).map(|found| (PG_CONSTRAINT, found.oid, 0, found.comment));
     let columns = schema.tables.values().flat_map(|table| {
         let columns = table.live_columns();
-        columns
-            .map(|(position, column)| (PG_CLASS, table.oid, position as i64 + 1, column.comment.as_deref()))
+        columns.map(|(position, column)| {
+            (PG_CLASS, table.oid, table.column_number(position).into(), column.comment.as_deref())
+        })
     });
     let types =
         schema.types.values().map(|found| (PG_TYPE, found.sql_type().oid(), 0, found.comment.as_deref()));

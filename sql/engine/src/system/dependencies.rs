@@ -20,7 +20,7 @@ use crate::{
     stored_expression::StoredExpression,
 };
 
-/// Names an object by the OID of its system relation, its own OID, and the number of a column or 0.
+/// Names an object by the OID of its system relation, its own OID, and 1 more than the position of a column, or 0.
 type Address = (u32, u32, usize);
 
 struct Dependencies<'a> {
@@ -31,9 +31,13 @@ struct Dependencies<'a> {
 impl Dependencies<'_> {
     /// Adds a row. The kind is `n` (normal), `a` (dropped automatically), `i` (an internal part) or `e` (of an extension).
     fn add(&mut self, (class, oid, number): Address, (used_class, used, used_number): Address, kind: &str) {
+        let shown = |oid, number: usize| {
+            let column = self.schema.tables.get(&oid).zip(number.checked_sub(1));
+            column.map_or(number as i16, |(table, position)| table.column_number(position))
+        };
         let mut row = self.rows.add();
-        row.set("classid", class).set("objid", oid).set("objsubid", number as i64).set("deptype", kind);
-        row.set("refclassid", used_class).set("refobjid", used).set("refobjsubid", used_number as i64);
+        row.set("classid", class).set("objid", oid).set("objsubid", shown(oid, number)).set("deptype", kind);
+        row.set("refclassid", used_class).set("refobjid", used).set("refobjsubid", shown(used, used_number));
     }
 
     /// Adds a normal dependency on each of these definitions.

@@ -472,9 +472,9 @@ fn object_comment(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
 
 /// Reads the table directly, because clients call this for every column of the database.
 fn column_comment(state: &SessionState, values: &[Datum]) -> SqlResult<Datum> {
-    let Ok(position) = usize::try_from(integer(values, 1) - 1) else {
+    let number @ 1.. = integer(values, 1) else {
         return Ok(comment(state, Some(PG_CLASS), oid(values), integer(values, 1)));
     };
-    let column = state.schema.tables.get(&oid(values)).and_then(|table| table.columns.get(position));
-    Ok(column.filter(|column| !column.is_dropped).and_then(|column| column.comment.as_deref()).into())
+    let column = state.schema.tables.get(&oid(values)).and_then(|table| table.numbered_column(number));
+    Ok(column.and_then(|column| column.comment.as_deref()).into())
 }

@@ -50,7 +50,11 @@ fn add_usage<'a>(
 fn not_null_checks(state: &SessionState) -> impl Iterator<Item = (&Table, &Column, String)> {
     state.schema.tables.values().flat_map(|table| {
         table.live_columns().filter(|(_, column)| column.is_not_null).map(move |(position, column)| {
-            (&**table, column, format!("{}_{}_{}_not_null", table.namespace, table.oid, position + 1))
+            (
+                &**table,
+                column,
+                format!("{}_{}_{}_not_null", table.namespace, table.oid, table.column_number(position)),
+            )
         })
     })
 }
@@ -106,8 +110,9 @@ pub(super) fn columns(state: &SessionState, rows: &mut Rows) {
     for table in state.schema.tables.values().filter(|table| !table.is_materialized_view()) {
         for (position, column) in table.live_columns() {
             let mut row = add_named(rows, state, "table", table.namespace, &table.name);
-            row.set("column_name", column.name.as_str()).set("ordinal_position", column_number(position));
-            row.set("dtd_identifier", (position + 1).to_string())
+            row.set("column_name", column.name.as_str())
+                .set("ordinal_position", table.column_number(position));
+            row.set("dtd_identifier", table.column_number(position).to_string())
                 .set("is_nullable", !column.is_not_null)
                 .set(
                     "is_updatable",

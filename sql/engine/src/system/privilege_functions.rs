@@ -77,10 +77,7 @@ pub(super) fn has_column_privilege(state: &SessionState, values: &[Datum]) -> Sq
     })?;
     if let Some(table) = state.schema.tables.get(&oid) {
         column.as_str().map(|name| table.column(name)).transpose()?;
-        if column
-            .as_int()
-            .is_some_and(|number| table.live_columns().all(|(position, _)| position as i64 + 1 != number))
-        {
+        if column.as_int().is_some_and(|number| table.numbered_column(number).is_none()) {
             return Ok(Datum::Null);
         }
     }

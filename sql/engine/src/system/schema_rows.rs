@@ -50,8 +50,8 @@ pub(super) fn method_oid(method: Option<&str>) -> u32 {
     INDEX_METHODS.into_iter().find(|(_, name)| Some(*name) == method).unwrap_or(INDEX_METHODS[0]).0
 }
 
-fn column_numbers(positions: &[usize]) -> Datum {
-    Datum::array(positions.iter().copied().map(column_number).collect())
+fn column_numbers(table: &Table, positions: &[usize]) -> Datum {
+    Datum::array(positions.iter().map(|position| table.column_number(*position).into()).collect())
 }
 
 pub(super) fn pg_namespace(state: &SessionState, rows: &mut Rows) {
@@ -197,8 +197,9 @@ pub(super) fn pg_attribute(state: &SessionState, rows: &mut Rows) {
             .for_each(|(position, column)| _ = add_column(rows, found.oid, position, column));
     }
     for table in state.schema.tables.values() {
-        for (position, column) in table.columns.iter().enumerate() {
-            let mut row = add_column(rows, table.oid, position, column);
+        for place in 0..table.columns.len() {
+            let column = &table.columns[*table.column_order.get(place).unwrap_or(&place)];
+            let mut row = add_column(rows, table.oid, place, column);
             if column.is_dropped {
                 row.set("atttypid", 0).set("attstattarget", 0).set("attisdropped", true);
                 continue;
@@ -252,7 +253,7 @@ pub(super) fn pg_attrdef(state: &SessionState, rows: &mut Rows) {
         rows.add()
             .set("oid", oid)
             .set("adrelid", table.oid)
-            .set("adnum", column_number(position))
+            .set("adnum", table.column_number(position))
             .set("adbin", text);
     }
 }
@@ -266,7 +267,8 @@ pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
             let of_column = key.position().map(|position| collation_of_column(&table.columns[position]));
             named_collation(key.collation.as_deref()).or(of_column).unwrap_or(collation(key.sql_type(table)))
         };
-        let keys = index.declared_columns().map(|key| key.position().map_or(Datum::Int(0), column_number));
+        let number = |position| Datum::from(table.column_number(position));
+        let keys = index.declared_columns().map(|key| key.position().map_or(Datum::Int(0), number));
         let text = |stored| state.expression_text(table, stored, false);
         let expressions: Vec<String> =
             index.expressions().take(index.columns.len() - index.positions().count()).map(text).collect();
@@ -285,10 +287,7 @@ pub(super) fn pg_index(state: &SessionState, rows: &mut Rows) {
             .set("indimmediate", index.deferral.is_none())
             .set("indisvalid", !index.is_building)
             .set("indisprimary", matches!(index.kind, IndexKind::PrimaryKey(_)))
-            .set(
-                "indkey",
-                Datum::vector(keys.chain(index.included.iter().copied().map(column_number)).collect()),
-            )
+            .set("indkey", Datum::vector(keys.chain(index.included.iter().copied().map(number)).collect()))
             .set("indexprs", (!expressions.is_empty()).then(|| expressions.join(", ")))
             .set("indpred", index.predicate.as_ref().map(text))
             .set("indcollation", by_key(&collation_of))
@@ -330,7 +329,7 @@ pub(super) fn pg_constraint(state: &SessionState, rows: &mut Rows) {
         let mut row = rows.add();
         row.set("oid", constraint.oid).set("conname", constraint.name);
         row.set("connamespace", constraint.table.namespace).set("conrelid", constraint.table.oid);
-        row.set("conkey", (!positions.is_empty()).then(|| column_numbers(&positions)));
+        row.set("conkey", (!positions.is_empty()).then(|| column_numbers(constraint.table, &positions)));
         row.set("convalidated", !constraint.rule.is_not_valid());
         let original = original_constraint(&state.schema, constraint);
         row.set("conislocal", original.is_none()).set("coninhcount", i32::from(original.is_some()));
@@ -351,7 +350,14 @@ pub(super) fn pg_constraint(state: &SessionState, rows: &mut Rows) {
                 .set("contype", "f")
                 .set("conindid", key.parent_index)
                 .set("confrelid", key.parent)
-                .set("confkey", column_numbers(&key.parent_columns))
+                .set(
+                    "confkey",
+                    state
+                        .schema
+                        .tables
+                        .get(&key.parent)
+                        .map(|parent| column_numbers(parent, &key.parent_columns)),
+                )
                 .set("confupdtype", action_names(key.on_update).0)
                 .set("confdeltype", action_names(key.on_delete).0)
                 .set("confmatchtype", "s"),

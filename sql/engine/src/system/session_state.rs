@@ -44,6 +44,8 @@ pub(crate) struct SessionState {
     pub(crate) partition: Option<Arc<Partition>>,
     pub(crate) variables: Variables,
     pub(crate) constraint_modes: ConstraintModes,
+    /// The OIDs of the labels that the transaction has added to existing enum types. It cannot use them yet.
+    pub(crate) new_labels: Vec<u32>,
     pub(crate) user: String,
     pub(crate) rights: Arc<Rights>,
     /// The changes of roles that wait for the commit.
@@ -77,6 +79,7 @@ impl SessionState {
             clock: self.clock.clone(),
             entropy: self.entropy.clone(),
             constraint_modes: self.constraint_modes.clone(),
+            new_labels: self.new_labels.clone(),
             role_changes: self.role_changes.clone(),
             activity: self.activity.clone(),
             session: self.session.clone(),
@@ -86,6 +89,15 @@ impl SessionState {
             function_settings: self.function_settings.clone(),
             ..*self
         }
+    }
+
+    pub(crate) fn value_of_label(&self, label: &crate::schema::EnumLabel) -> SqlResult<Datum> {
+        if self.new_labels.contains(&label.oid) {
+            let message = format!("unsafe use of new value \"{}\" of an enum type", label.text);
+            let error = SqlError::new(SqlState::UNSAFE_NEW_ENUM_VALUE_USAGE, message);
+            return Err(error.with_hint("New enum values must be committed before they can be used."));
+        }
+        Ok(Datum::enum_value(label.rank, &label.text))
     }
 
     pub(crate) fn with_search_path(&self, path: &str) -> SqlResult<SessionState> {
@@ -248,7 +260,7 @@ impl Environment for SessionState {
     fn enum_value(&self, type_oid: u32, text: &str) -> SqlResult<Datum> {
         let enum_type = self.schema.types.get(&type_oid).ok_or_else(|| SqlError::undefined_type(type_oid))?;
         let found = enum_type.labels().iter().find(|label| label.text == text);
-        found.map(|label| Datum::enum_value(label.rank, text)).ok_or_else(|| {
+        found.map(|label| self.value_of_label(label)).transpose()?.ok_or_else(|| {
             let name = self.type_name(enum_type.sql_type());
             let message = format!("invalid input value for enum {name}: \"{text}\"");
             SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message)

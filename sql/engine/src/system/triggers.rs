@@ -95,7 +95,12 @@ pub(super) fn pg_trigger(state: &SessionState, rows: &mut Rows) {
             .set("tgdeferrable", trigger.deferral.is_some())
             .set("tginitdeferred", trigger.deferral == Some(Deferral::InitiallyDeferred))
             .set("tgnargs", trigger.arguments.len() as i64)
-            .set("tgattr", Datum::vector(trigger.columns.iter().copied().map(column_number).collect()))
+            .set(
+                "tgattr",
+                Datum::vector(
+                    trigger.columns.iter().map(|position| table.column_number(*position).into()).collect(),
+                ),
+            )
             .set("tgargs", Datum::bytes(arguments.collect::<Vec<u8>>()))
             .set("tgqual", condition_text(state, table, trigger, false))
             .set("tgoldtable", trigger.transition_tables[0].as_deref())

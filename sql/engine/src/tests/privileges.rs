@@ -89,7 +89,7 @@ async fn each_statement_needs_exactly_its_privileges() {
         ("INSERT INTO t (a) VALUES (1)", "INSERT"),
         ("INSERT INTO t (a) VALUES (1) RETURNING id", "INSERT, SELECT"),
         ("INSERT INTO t VALUES (1) ON CONFLICT DO NOTHING", "INSERT"),
-        ("INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET a = 2", "INSERT, UPDATE"),
+        ("INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET a = 2", "INSERT, UPDATE, SELECT"),
         ("INSERT INTO t VALUES (1) ON CONFLICT (id) DO UPDATE SET a = t.a", "INSERT, UPDATE, SELECT"),
         ("COPY t FROM STDIN", "INSERT"),
         ("UPDATE t SET a = 1", "UPDATE"),

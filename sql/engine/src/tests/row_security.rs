@@ -48,6 +48,24 @@ async fn no_statement_sees_or_writes_a_row_outside_its_policies() {
 }
 
 #[tokio::test]
+async fn a_conflict_target_and_a_plan_need_the_privileges_of_a_reader() {
+    let (_setup, mut admin, mut ann) = with_notes().await;
+    run(&mut admin, "CREATE POLICY any_new ON notes FOR INSERT WITH CHECK (true)").await;
+    run(&mut admin, "CREATE TABLE inbox (id int PRIMARY KEY); GRANT INSERT ON inbox TO ann").await;
+    run(&mut ann, "CREATE VIEW letters AS TABLE inbox").await;
+    for (statement, expected) in [
+        ("INSERT INTO notes VALUES (4, 'bob') ON CONFLICT DO NOTHING", "INSERT 0 1"),
+        ("INSERT INTO notes VALUES (5, 'bob') ON CONFLICT (id) DO NOTHING", DENIED),
+        ("INSERT INTO notes VALUES (5, 'ann') ON CONFLICT (id) DO NOTHING", "INSERT 0 1"),
+        ("INSERT INTO inbox VALUES (1) ON CONFLICT DO NOTHING", "INSERT 0 1"),
+        ("INSERT INTO inbox VALUES (1) ON CONFLICT ON CONSTRAINT inbox_pkey DO NOTHING", DENIED),
+        ("EXPLAIN TABLE letters", DENIED),
+    ] {
+        assert_eq!(ask(&mut ann, statement).await, expected, "{statement}");
+    }
+}
+
+#[tokio::test]
 async fn a_prepared_statement_follows_changes_of_policies_and_roles() {
     let (setup, mut admin, mut ann) = with_notes().await;
     run(&mut ann, "PREPARE ids AS SELECT id FROM notes").await;

@@ -263,3 +263,69 @@ SELECT table_name::text, is_updatable::text FROM information_schema.views WHERE 
 > [table_name text, is_updatable text]
 > both_readings|NO
 > early_readings|YES
+
+-- An attached table keeps the order of its columns.
+CREATE TABLE reading (gone int, day int NOT NULL, value text, twice int GENERATED ALWAYS AS (day * 2) STORED) PARTITION BY RANGE (day);
+> ERROR 42P07
+ALTER TABLE reading DROP gone;
+> ERROR 42703
+CREATE TABLE turned (value text DEFAULT 'none' CHECK (value <> ''), twice int GENERATED ALWAYS AS (day * 2) STORED, day int PRIMARY KEY);
+> CREATE TABLE
+COMMENT ON COLUMN turned.value IS 'measured';
+> COMMENT
+INSERT INTO turned VALUES ('a', DEFAULT, 11);
+> INSERT 0 1
+ALTER TABLE reading ATTACH PARTITION turned FOR VALUES FROM (10) TO (20);
+> ERROR 42804
+CREATE FUNCTION note_row() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.value := NEW::text; RETURN NEW; END';
+> CREATE FUNCTION
+CREATE TRIGGER noted BEFORE UPDATE OF value ON reading FOR EACH ROW EXECUTE FUNCTION note_row();
+> CREATE TRIGGER
+INSERT INTO turned VALUES ('b', DEFAULT, 12) RETURNING *;
+> [value text, twice int4, day int4]
+> b|24|12
+INSERT INTO reading VALUES (13, 'c') RETURNING *;
+> [day int4, value text]
+> 13|c
+UPDATE reading SET value = 'd' WHERE day = 13 RETURNING *;
+> [day int4, value text]
+> 13|(13,d)
+SELECT *, turned::text, to_json(turned), ('(x,2,1)'::turned).day FROM turned;
+> [value text, twice int4, day int4, turned text, to_json json, day int4]
+> a|22|11|(a,22,11)|{"value":"a","twice":22,"day":11}|1
+> b|24|12|(b,24,12)|{"value":"b","twice":24,"day":12}|1
+SELECT *, reading::text FROM reading;
+> [day int4, value text, reading text]
+> 11|C|(11,C)
+> 13|(13,d)|(13,"(13,d)")
+> 17|d|(17,d)
+> 2|B|(2,B)
+SELECT attname, attnum, col_description(attrelid, attnum), pg_get_expr(adbin, adrelid) FROM pg_attribute LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum) WHERE attrelid = 'turned'::regclass AND attnum > 0 AND NOT attisdropped ORDER BY 2;
+> [attname name, attnum int2, col_description text, pg_get_expr text]
+> value|1|measured|'none'::text
+> twice|2|NULL|(day * 2)
+> day|3|NULL|NULL
+SELECT conname, conkey FROM pg_constraint WHERE conrelid = 'turned'::regclass;
+> [conname name, conkey _int2]
+> turned_pkey|{3}
+> turned_value_check|{1}
+SELECT indkey, tgattr FROM pg_index JOIN pg_trigger ON tgrelid = indrelid WHERE indrelid = 'turned'::regclass;
+> [indkey int2vector, tgattr int2vector]
+ALTER TABLE reading ADD later int DEFAULT 7;
+> ALTER TABLE
+CREATE TABLE like_turned (LIKE turned INCLUDING ALL);
+> CREATE TABLE
+INSERT INTO like_turned VALUES ('e', DEFAULT, 1) RETURNING *;
+> [value text, twice int4, day int4]
+> e|2|1
+ALTER TABLE reading DETACH PARTITION turned;
+> ERROR 42P01
+SELECT * FROM turned;
+> [value text, twice int4, day int4]
+> a|22|11
+> b|24|12
+SELECT column_name FROM information_schema.columns WHERE table_name = 'turned' ORDER BY ordinal_position;
+> [column_name name]
+> value
+> twice
+> day

@@ -164,3 +164,22 @@ SELECT * FROM json_populate_record(ROW(0, 0), '{"a": "x"}') AS q (a text, b text
 SELECT * FROM json_populate_record(ROW(0, 0), '{"f1": 1}') AS q (a int, b int);
 > [a int4, b int4]
 > 1|0
+
+SELECT to_char(4.2e9::float4, 'MI99.99'), to_char('-inf'::float4, 'MI99.99'), to_char('nan'::float4, 'MI99.99'), to_char('inf'::float8, '99.99');
+> [to_char text, to_char text, to_char text, to_char text]
+>  ##.|-##.| ##.##| ##.##
+SELECT to_char(12345678901::float8, 'FM9999999999D9999900000000000000000');
+> [to_char text]
+> ##########.####
+SELECT jsonb '["1", 2]' @? '-$[*]', jsonb '["1"]' @? '-$[*]', jsonb '["1", 2]' @? 'strict -$[*]', jsonb '["1", 2]' @@ 'exists(-$[*])';
+> [?column? bool, ?column? bool, ?column? bool, ?column? bool]
+> t|f|NULL|t
+
+-- Each family of polymorphic types has its own element.
+CREATE FUNCTION families(a anyelement, b anycompatible, c anycompatible, OUT x anyarray, OUT y anycompatiblearray) LANGUAGE plpgsql AS 'BEGIN x := ARRAY[a]; y := ARRAY[b, c]; END';
+> CREATE FUNCTION
+SELECT * FROM families(11, 42, 34.5);
+> [x _int4, y _numeric]
+> {11}|{42,34.5}
+CREATE FUNCTION open_family(anyarray) RETURNS anycompatible LANGUAGE sql AS 'SELECT $1[1]';
+> ERROR 42P13

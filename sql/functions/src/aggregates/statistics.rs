@@ -1,11 +1,14 @@
 //! Aggregates that calculate: sums, averages, variances and standard deviations.
 
-use sql_types::{Datum, Interval, Numeric, SqlResult, SqlType};
+use sql_types::{Datum, Interval, Numeric, SqlError, SqlResult, SqlType};
 
 use crate::call::{Accumulator, FunctionCall};
 use crate::numbers::floats;
 use crate::numbers::integers::fit;
 use crate::signature::{FLOAT4, FLOAT8, INT2, INT4, INT8, INTERVAL, NUMERIC, Signatures};
+
+/// Half of the digits that a `numeric` can have after its point.
+const MAX_SPREAD_SCALE: i32 = 8191;
 
 pub(crate) fn declare(table: &mut Signatures) {
     for (int, sum) in [(INT4, INT8), (INT8, NUMERIC), (INT2, INT8)] {
@@ -174,6 +177,12 @@ impl<const IS_SAMPLE: bool, const IS_ROOT: bool> Default for ExactSpread<IS_SAMP
 impl<const IS_SAMPLE: bool, const IS_ROOT: bool> Accumulator for ExactSpread<IS_SAMPLE, IS_ROOT> {
     fn add(&mut self, call: &FunctionCall<'_>) -> SqlResult<()> {
         let value = call.optional_int(0).map_or_else(|| call.numeric(0).cloned(), |int| Ok(int.into()))?;
+        // The square would be rounded, and that can change the last digit of the result.
+        if value.scale() > MAX_SPREAD_SCALE {
+            return Err(SqlError::unsupported(format_args!(
+                "the variance of a number with more than {MAX_SPREAD_SCALE} digits after the point"
+            )));
+        }
         let value = value.subtract(self.origin.get_or_insert_with(|| value.clone()))?;
         self.count += 1;
         self.sum = self.sum.add(&value)?;

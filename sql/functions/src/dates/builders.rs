@@ -66,7 +66,10 @@ fn zoned_timestamp(call: &FunctionCall<'_>) -> SqlResult<Datum> {
             Err(invalid_parameter(format!("invalid input syntax for type numeric time zone: \"{name}\"")))
         }
         // Here an offset counts east of UTC, but in the name of a zone it counts west.
-        Some(name) if name.starts_with(['+', '-']) => SessionZone::lookup(name)?.to_local(local),
+        Some(name) if name.starts_with(['+', '-']) => match SessionZone::lookup(name)? {
+            zone if zone.offset_seconds(local).abs() < 16 * 3600 => zone.to_local(local),
+            _ => Err(invalid_parameter(format!("numeric time zone \"{name}\" out of range"))),
+        },
         Some(name) => SessionZone::lookup(name)?.to_utc(local),
     };
     utc.map(Datum::Timestamp)

@@ -3,12 +3,12 @@
 mod evaluation;
 mod items;
 
-use std::ops::ControlFlow::{Break, Continue};
+use std::ops::ControlFlow::Continue;
 
-use sql_types::json_path::JsonPath;
+use sql_types::json_path::{JsonPath, PathExpr};
 use sql_types::{Datum, Jsonb, JsonbObject, SqlError, SqlResult, SqlState, check_value_size};
 
-use self::evaluation::{Evaluation, Sink, is_about_data};
+use self::evaluation::{Evaluation, is_about_data};
 use crate::call::{FunctionCall, Rows, ScalarBody, SetBody, single_column};
 use crate::errors::invalid_parameter;
 use crate::signature::{BOOL, Declared, JSONB, JSONPATH, Signatures};
@@ -72,9 +72,13 @@ fn is_silent(call: &FunctionCall<'_>) -> bool {
     call.value(3).as_bool() == Some(true)
 }
 
-/// Passes the items of a call to `sink`. Returns `false` if a silent call has failed.
-fn run(call: &FunctionCall<'_>, path: &JsonPath, uses_zone: bool, sink: Sink<'_>) -> SqlResult<bool> {
-    let none = JsonbObject::new(Vec::new());
+/// Lets `apply` evaluate the path of a call. Returns `None` if a silent call has failed.
+fn run<T>(
+    call: &FunctionCall<'_>,
+    uses_zone: bool,
+    apply: impl FnOnce(&Evaluation<'_>, &PathExpr) -> SqlResult<T>,
+) -> SqlResult<Option<T>> {
+    let (path, none) = (JsonPath::parse(call.text(1)?)?, JsonbObject::new(Vec::new()));
     let variables = match call.jsonb(2) {
         Ok(Jsonb::Object(members)) => Some(members),
         Ok(_) => return Err(invalid_parameter("\"vars\" argument is not an object")),
@@ -88,31 +92,26 @@ fn run(call: &FunctionCall<'_>, path: &JsonPath, uses_zone: bool, sink: Sink<'_>
         uses_zone,
         environment: call.environment,
     };
-    match evaluation.run(&path.expr, sink) {
-        Err(error) if is_silent(call) && is_about_data(&error) => Ok(false),
-        outcome => outcome.map(|_| true),
+    match apply(&evaluation, &path.expr) {
+        Err(error) if is_silent(call) && is_about_data(&error) => Ok(None),
+        outcome => outcome.map(Some),
     }
 }
 
 fn query<const USES_ZONE: bool>(call: &FunctionCall<'_>) -> SqlResult<Vec<Jsonb>> {
     let (mut found, mut bytes) = (Vec::new(), 0);
-    run(call, &JsonPath::parse(call.text(1)?)?, USES_ZONE, &mut |item| {
+    let mut add = |item: items::Item| {
         let tree = item.into_json();
         bytes += tree.memory_bytes();
         found.push(tree);
         check_value_size(bytes).map(Continue)
-    })?;
+    };
+    run(call, USES_ZONE, |evaluation, expr| evaluation.run(expr, &mut add))?;
     Ok(found)
 }
 
 fn exists<const USES_ZONE: bool>(call: &FunctionCall<'_>) -> SqlResult<Datum> {
-    let (path, mut is_found) = (JsonPath::parse(call.text(1)?)?, false);
-    // In the strict mode, a later item may still cause an error.
-    let is_known = run(call, &path, USES_ZONE, &mut |_| {
-        is_found = true;
-        Ok(if path.is_strict { Continue(()) } else { Break(()) })
-    })?;
-    Ok(is_known.then_some(is_found).into())
+    run(call, USES_ZONE, |evaluation, expr| evaluation.finds_item(expr)).map(Datum::from)
 }
 
 fn matches<const USES_ZONE: bool>(call: &FunctionCall<'_>) -> SqlResult<Datum> {

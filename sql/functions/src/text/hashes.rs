@@ -75,7 +75,7 @@ fn hashed_bytes(value: &Datum, sql_type: SqlType) -> SqlResult<Vec<u8>> {
         Datum::Date(days) => folded((*days).into()),
         Datum::Bool(value) => folded((*value).into()),
         Datum::Uuid(bytes) => bytes.to_vec(),
-        Datum::Text(text) => text.as_bytes().to_vec(),
+        Datum::Text(text) | Datum::Padded(text, _) => text.as_bytes().to_vec(),
         Datum::Bytes(bytes) => bytes.to_vec(),
         _ => return Err(SqlError::unsupported(format_args!("a hash partition of the type {sql_type}"))),
     })

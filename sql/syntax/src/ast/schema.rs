@@ -218,6 +218,8 @@ pub enum SchemaStatement {
     /// `DROP TABLE | VIEW | INDEX | SEQUENCE`.
     Drop {
         kind: RelationKind,
+        /// Marks `DROP INDEX CONCURRENTLY`.
+        is_concurrent: bool,
         names: Vec<QualifiedName>,
         if_exists: bool,
         cascade: bool,
@@ -602,7 +604,11 @@ pub enum AlterTableAction {
         name: QualifiedName,
         bound: BoundClause,
     },
-    DetachPartition(QualifiedName),
+    DetachPartition {
+        name: QualifiedName,
+        /// Only restricts where the action may stand. The result and the locks are the same.
+        is_concurrent: bool,
+    },
     /// `ENABLE` or `DISABLE ROW LEVEL SECURITY`.
     EnableRowSecurity(bool),
     /// `FORCE` or `NO FORCE ROW LEVEL SECURITY`.

@@ -92,6 +92,8 @@ pub enum Statement {
     CopyTo {
         query: Box<Query>,
         options: CopyOptions,
+        /// `None` if the statement has a query of its own.
+        table: Option<QualifiedName>,
         /// Marks a table without a list of columns. Its generated columns are then left out of the `*`.
         is_whole_table: bool,
     },

@@ -226,6 +226,7 @@ fn drop_object(parser: &mut Parser<'_>) -> SqlResult<SchemaStatement> {
     let kind = parser.parse_relation_kind().ok_or_else(|| unknown_object(parser, "drop"))?;
     Ok(SchemaStatement::Drop {
         kind,
+        is_concurrent: false,
         if_exists: parser.eat_phrase("if exists"),
         names: vec![object_name(parser)?],
         cascade: false,

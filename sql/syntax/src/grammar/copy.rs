@@ -23,6 +23,7 @@ struct GivenOptions {
     quote: Option<String>,
     escape: Option<String>,
     matches_header: bool,
+    freezes: Option<bool>,
     charset: Option<Option<Charset>>,
     forced: Vec<(CopyForce, Vec<String>)>,
 }
@@ -75,7 +76,7 @@ impl GivenOptions {
             "quote" => set_once(&mut self.quote, text()?, position),
             "escape" => set_once(&mut self.escape, text()?, position),
             // `FREEZE` only saves PostgreSQL a later vacuum.
-            "freeze" => flag().map(drop),
+            "freeze" => set_once(&mut self.freezes, flag()?, position),
             "encoding" => {
                 let charset = Charset::named(&text()?).map_err(|error| error.at(position))?;
                 set_once(&mut self.charset, charset, position)
@@ -169,7 +170,7 @@ impl Parser<'_> {
             let query = self.parse_query()?;
             self.expect_phrase(") to")?;
             let options = self.parse_copy_options(given, false)?;
-            return Ok(Statement::CopyTo { query, options, is_whole_table: false });
+            return Ok(Statement::CopyTo { query, options, table: None, is_whole_table: false });
         }
         given.format = self.eat("binary").then_some(CopyFormat::Binary);
         let table = self.parse_table_or_topic()?;
@@ -178,7 +179,8 @@ impl Parser<'_> {
             let options = self.parse_copy_options(given, false)?;
             let is_whole_table = columns.is_empty();
             return Ok(Statement::CopyTo {
-                query: build_table_query(table, columns),
+                query: build_table_query(table.clone(), columns),
+                table: Some(table),
                 options,
                 is_whole_table,
             });

@@ -58,6 +58,14 @@ impl Parser<'_> {
         }
         let (position, column, mut constraints) = (self.position(), self.parse_name()?, Vec::new());
         self.eat_phrase("with options");
+        let is_named = |action: &AlterTableAction| {
+            use AlterTableAction::{SetDefault, Tune};
+            matches!(action, SetDefault { column: own, .. } | Tune { column: Some(own) } if *own == column)
+        };
+        if actions.iter().any(is_named) {
+            let message = format!("column \"{column}\" specified more than once");
+            return Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message));
+        }
         let no_type = TypeName { name: String::new(), modifiers: Vec::new(), is_array: false, position };
         let options = self.parse_column_options(column.clone(), no_type, table, &mut constraints)?;
         actions.push(match options.default {
@@ -89,9 +97,7 @@ impl Parser<'_> {
             return Ok(None);
         }
         let name = self.parse_object_name()?;
-        // Without it the statement has the same result, and only takes a stronger lock for a moment.
-        self.eat("concurrently");
-        Ok(Some(AlterTableAction::DetachPartition(name)))
+        Ok(Some(AlterTableAction::DetachPartition { name, is_concurrent: self.eat("concurrently") }))
     }
 
     fn parse_bound(&mut self) -> SqlResult<BoundClause> {

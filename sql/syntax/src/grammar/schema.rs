@@ -373,12 +373,10 @@ impl Parser<'_> {
 
     fn parse_drop(&mut self) -> SqlResult<SchemaStatement> {
         if let Some(kind) = self.parse_relation_kind() {
-            if kind == RelationKind::Index {
-                self.eat("concurrently");
-            }
+            let is_concurrent = kind == RelationKind::Index && self.eat("concurrently");
             let if_exists = self.eat_phrase("if exists");
             let names = self.parse_list(Self::parse_object_name)?;
-            Ok(SchemaStatement::Drop { kind, names, if_exists, cascade: self.parse_cascade() })
+            Ok(SchemaStatement::Drop { kind, is_concurrent, names, if_exists, cascade: self.parse_cascade() })
         } else if self.is_at_routine_word() {
             self.parse_drop_function()
         } else if self.peek() == "policy" {

@@ -1,6 +1,6 @@
 //! Parses `CREATE TABLE` with its columns and constraints.
 
-use sql_types::{SqlError, SqlResult};
+use sql_types::{SqlError, SqlResult, SqlState};
 
 use crate::parser::{Parser, invalid};
 use crate::{
@@ -18,6 +18,9 @@ const TUNING_PARAMETERS: &[&str] = &[
     "autosummarize", "autovacuum_", "buffering", "deduplicate_items", "ef_construction", "fastupdate", "fillfactor", "gin_pending_list_limit",
     "lists", "log_autovacuum_", "n_distinct", "pages_per_range", "parallel_workers", "siglen", "toast", "vacuum_",
 ];
+
+const BOUNDED_PARAMETERS: [(&str, std::ops::RangeInclusive<i64>); 2] =
+    [("fillfactor", 10..=100), ("siglen", 1..=2024)];
 
 /// Describes the error of a column that has two sources of its default.
 fn describe_second_default(first: &DefaultClause, second: &DefaultClause) -> &'static str {
@@ -167,7 +170,13 @@ impl Parser<'_> {
             let name = parser.parse_dotted_after(first)?.join(".");
             let value = if parser.eat("=") { parser.parse_option_value()? } else { String::new() };
             let is_without_oids = name == "oids" && matches!(value.as_str(), "false" | "off" | "0");
-            if is_without_oids || name == "m" || TUNING_PARAMETERS.iter().any(|start| name.starts_with(start))
+            let bounds = BOUNDED_PARAMETERS.iter().find(|(own, _)| *own == name).map(|(_, bounds)| bounds);
+            if bounds.zip(value.parse().ok()).is_some_and(|(bounds, number)| !bounds.contains(&number)) {
+                let message = format!("value {value} out of bounds for option \"{name}\"");
+                return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).at(position));
+            } else if is_without_oids
+                || name == "m"
+                || TUNING_PARAMETERS.iter().any(|start| name.starts_with(start))
             {
                 return Ok(());
             }

@@ -85,7 +85,7 @@ fn other_spellings_give_the_same_tree() {
         ("show transaction isolation level", "show transaction_isolation"),
         ("abort work", "rollback and no chain"),
         ("fetch next", "fetch forward 1 in next"),
-        ("copy t (a) to stdout binary", "copy (select a from t) to stdout (format 'binary')"),
+        ("copy t (a) to stdout binary", "copy t (a) to stdout (format 'binary')"),
     ]);
 }
 

@@ -90,7 +90,7 @@ impl RecordField {
 /// Bounds the number of quotes and backslashes that a value has within the text of a row or an array.
 fn quotes_as_item(value: &Datum) -> usize {
     let own = match value {
-        Datum::Text(text) | Datum::Caseless(text) => {
+        Datum::Text(text) | Datum::Padded(text, _) | Datum::Caseless(text) => {
             text.bytes().filter(|byte| matches!(byte, b'"' | b'\\')).count()
         }
         // The bytes may be those of a `tsvector`, whose text doubles the backslashes.

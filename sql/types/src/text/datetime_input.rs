@@ -37,12 +37,13 @@ pub(super) fn parse(base: BaseType, text: &str, environment: &dyn Environment) -
     let out_of_range = |error: SqlError| SqlError::new(error.code, format!("{}: \"{text}\"", error.message));
     let mut micros = i128::from(days) * i128::from(MICROS_PER_DAY) + i128::from(time);
     match base {
-        BaseType::Time => return Ok(Datum::Time(time)),
-        BaseType::TimeTz => {
+        BaseType::Time if parts.zone.is_none() => return Ok(Datum::Time(time)),
+        BaseType::Time | BaseType::TimeTz => {
             let offset_seconds = parts
                 .offset_of_time(micros as i64, environment)
                 .ok_or_else(|| describe(Problem::Syntax, base, text))?;
-            return Ok(ZonedTime { micros: time, offset_seconds }.to_datum());
+            let zoned = ZonedTime { micros: time, offset_seconds };
+            return Ok(if base == BaseType::Time { Datum::Time(time) } else { zoned.to_datum() });
         }
         BaseType::Date => return check_date(days).map(Datum::Date).map_err(out_of_range),
         BaseType::TimestampTz => {
@@ -273,6 +274,8 @@ impl<'a> Parts<'a> {
                 Ok(())
             }
             ("j" | "jd" | "julian", _) => self.read_julian_day(rest),
+            // PostgreSQL takes these letters for labels of fields, and not for the names of zones.
+            ("y" | "m" | "d" | "h" | "mm" | "s", _) if rest.starts_with(is_digit) => Err(Problem::Syntax),
             ("dst", _) => set(&mut self.daylight_seconds, 3600),
             ("at" | "on", _) => Ok(()),
             ("am" | "pm", _) => set(&mut self.is_afternoon, word == "pm"),

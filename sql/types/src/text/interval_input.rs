@@ -119,7 +119,11 @@ impl Sum {
                 unit = Unit::Month;
             } else {
                 self.add_decimal(is_negative, field, unit)?;
-                self.mark_used(&[unit])?;
+                let has_small_units = unit == SECOND
+                    && field.split_once('.').is_some_and(|(_, digits)| digits.contains(|digit| digit != '0'));
+                self.mark_used(
+                    &[unit, Unit::Micros(1000), Unit::Micros(1)][..if has_small_units { 3 } else { 1 }],
+                )?;
                 unit = if unit == HOUR { DAY } else { unit };
             }
         }

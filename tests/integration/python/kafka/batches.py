@@ -118,6 +118,12 @@ expect(send("gzip", batch(1, members, 2)), [INVALID_RECORD], "two members of gzi
 expect(send("zstd", batch(4, zstd(bytes(1 << 20)) * 4096)), [TOO_LARGE], "4 GiB of records")
 expect(send("snappy", batch(2, varint(3 << 30))), [TOO_LARGE], "a length of 3 GiB")
 
+create(client, "recompressed", compression_type="zstd")
+expect(send("recompressed", batch(0, record(0), 1)), [0])
+for version, code in [(9, 76), (10, 0)]:
+    answer = wire.call("Fetch", version, Topics=[{"Topic": "recompressed", "Partitions": [{"Partition": 0}]}])
+    expect(max(find(answer, "ErrorCode")), code, f"Zstandard for version {version} of Fetch")
+
 # A batch that needs no codec must not overtake one whose check takes long.
 create(client, "ordered")
 for records in [batch(4, zstd(record(0, value=bytes(8 << 20))), 1), batch(0, record(0), 1)] * 3:

@@ -83,6 +83,8 @@ expect(unfinished_jobs(), [2])
 rewinding, strict = assigned("events"), assigned("events", auto_offset_reset="error")
 for reader in [rewinding, strict]:
     lost_epoch = receive(reader, 5)[-1].leader_epoch()
+for api, version in [("Fetch", 11), ("OffsetForLeaderEpoch", 4)]:
+    expect(errors(ask(api, version, CurrentLeaderEpoch=lost_epoch - 1)), {FENCED_LEADER_EPOCH}, api)
 say("restore")
 wait_for_line("restored")
 

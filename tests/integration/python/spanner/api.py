@@ -7,11 +7,11 @@ from concurrent.futures import ThreadPoolExecutor
 from google.api_core import exceptions
 from google.api_core.datetime_helpers import DatetimeWithNanoseconds
 from google.cloud.spanner_admin_database_v1 import DatabaseDialect
-from google.cloud.spanner_v1 import KeySet, param_types
+from google.cloud.spanner_v1 import KeyRange, KeySet, param_types
 from google.rpc.error_details_pb2 import ResourceInfo
 
 from helpers.checks import expect, expect_in, refused, say
-from helpers.spanner_checks import NOW, connect, mutate, new_database, psql, query, read
+from helpers.spanner_checks import ALL, NOW, connect, mutate, new_database, psql, query, read
 
 DEFINITIONS = [
     "CREATE TABLE counters (id bigint PRIMARY KEY, value bigint NOT NULL DEFAULT 0, CHECK (value >= 0))",
@@ -272,6 +272,19 @@ def nanoseconds():
     expect(nanos(read(database, "times", ["at"], KeySet([[times[0]]]))), [0])
 
 
+def nan_in_keys():
+    database.update_ddl(["CREATE TABLE scores (score float8 PRIMARY KEY)"]).result()
+    mutate(database, ("insert", "scores", ["score"], [[1.0], [2.0]]))
+    scores = lambda keys=ALL, **options: [score for (score,) in read(database, "scores", ["score"], keys, **options)]
+    low = KeySet(ranges=[KeyRange(start_closed=[], end_closed=[1.5])])
+    expect([scores(), scores(limit=1), scores(low)], [[1.0, 2.0], [1.0], [1.0]])
+    mutate(database, ("insert", "scores", ["score"], [[float("nan")]]))
+    for attempt in scores, lambda: scores(limit=1), lambda: scores(low):
+        refused(attempt, exceptions.MethodNotImplemented, "NaN")
+    expect(str(scores(KeySet([[float("nan")]]))), "[nan]")
+    database.update_ddl(["DROP TABLE scores"]).result()
+
+
 def mutation_counts():
     transaction = begin()
     execute(transaction, "INSERT INTO counters (id, value) VALUES (70, 1), (71, 1), (72, 1)", 1)
@@ -400,6 +413,7 @@ with ThreadPoolExecutor(1) as background:
         bounds,
         commit_timestamps,
         nanoseconds,
+        nan_in_keys,
         repetitions,
         mutation_counts,
     )

@@ -173,8 +173,8 @@ impl Interpreter<'_, '_> {
         })?;
         values.resize(fields.len(), Datum::Null);
         let RecordField { sql_type, modifier, .. } = fields[position];
-        let attributes = self.state().schema.attributes(declared.sql_type).unwrap_or_default();
-        let domain = attributes.iter().find(|column| column.name == first).and_then(|column| column.domain);
+        let mut attributes = self.state().schema.attributes(declared.sql_type).into_iter().flatten();
+        let domain = attributes.find(|column| column.name == first).and_then(|column| column.domain);
         let part = (std::mem::take(&mut values[position]), DeclaredType { sql_type, modifier, domain });
         values[position] = self.with_part(part, (first, rest), (value, from))?;
         Ok(SqlRecord::new(fields, values)?.into())

@@ -44,7 +44,12 @@ impl Interpreter<'_, '_> {
     }
 
     pub(super) fn open(&mut self, variable: usize, source: &Source) -> RunResult<()> {
-        let (name, result) = (self.cursor_name(variable)?, self.run_source(source)?);
+        let (name, declared) = (self.cursor_name(variable)?, &self.routine.program.variables[variable]);
+        if name.is_none() && declared.is_constant {
+            let message = format!("variable \"{}\" is declared CONSTANT", declared.name);
+            return Err(SqlError::new(SqlState::ERROR_IN_ASSIGNMENT, message).into());
+        }
+        let result = self.run_source(source)?;
         let (name, columns) = (
             name.unwrap_or_else(|| self.with_cursors(|cursors| cursors.new_name())),
             result.columns.ok_or_else(no_rows)?,

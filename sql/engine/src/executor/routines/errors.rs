@@ -184,7 +184,14 @@ impl Interpreter<'_, '_> {
             Vec::from_iter(raise.format.split("%%").map(&mut fill)).join("%"),
         );
         let mut has_message = !raise.format.is_empty();
+        // The name of a condition only stands in for a message.
+        let mut given = Vec::from_iter(raise.code.map(|_| "errcode").or(has_message.then_some("message")));
         for (name, sql) in &raise.options {
+            if given.contains(name) {
+                let message = format!("RAISE option already specified: {}", name.to_uppercase());
+                return Err(SqlError::new(SqlState::SYNTAX_ERROR, message).into());
+            }
+            given.push(*name);
             let text = self.value_as(sql, SqlType::TEXT)?.as_str().map(str::to_owned);
             let text = text.ok_or_else(|| {
                 SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "RAISE statement option cannot be null")

@@ -16,7 +16,6 @@ use crate::{
     executor::{CachedPlan, Executor, PlanOutput, estimated_memory, nesting::Nesting},
     interruption::RunResult,
     plan::{Action, Plan, explain},
-    privileges::Protected,
     results::ResultColumn,
     schema::{DeclaredType, is_temporary},
     spill::{KeptRows, RowBuffer},
@@ -232,9 +231,7 @@ impl Executor<'_> {
             }
             Statement::Explain(_, options) if !options.analyzes => {
                 let plan = self.nested_plan(nested)?;
-                plan.layout.accesses.iter().try_for_each(|(table, privilege)| {
-                    self.state.rights.require(&self.state.schema, Protected::table(table), *privilege)
-                })?;
+                self.state.require_privileges(&plan.layout)?;
                 count_long_work()?;
                 let column = ResultColumn {
                     sql_type: if options.is_json { SqlType::JSON } else { SqlType::TEXT },

@@ -101,11 +101,34 @@ fn descend(tree: &Jsonb, (first, last): (u32, u32), sink: Sink<'_>) -> Outcome {
 
 impl Evaluation<'_> {
     pub(super) fn run(&self, expr: &PathExpr, sink: Sink<'_>) -> Outcome {
-        self.items(
-            expr,
-            Place { current: &Item::Json(Jsonb::Null), last: 0, is_tolerant: !self.is_strict, depth: 0 },
-            sink,
-        )
+        self.items(expr, self.start(&Item::Json(Jsonb::Null)), sink)
+    }
+
+    pub(super) fn finds_item(&self, expr: &PathExpr) -> SqlResult<bool> {
+        self.exists(expr, self.start(&Item::Json(Jsonb::Null)))
+    }
+
+    fn start<'i>(&self, current: &'i Item) -> Place<'i> {
+        Place { current, last: 0, is_tolerant: !self.is_strict, depth: 0 }
+    }
+
+    /// Returns whether an expression has an item. Only the strict mode looks for errors in the other items.
+    fn exists(&self, expr: &PathExpr, place: Place<'_>) -> SqlResult<bool> {
+        match expr {
+            _ if self.is_strict => {
+                let mut is_found = false;
+                let mut note = |_| {
+                    is_found = true;
+                    Ok(Continue(()))
+                };
+                self.items(expr, place, &mut note).map(|_| is_found)
+            }
+            PathExpr::Sign(_, operand) => {
+                let items = self.collect(operand, place.deeper()?, true)?;
+                Ok(items.iter().any(|item| matches!(item, Item::Json(Jsonb::Number(_)))))
+            }
+            _ => self.items(expr, place, &mut |_| Ok(Break(()))).map(|flow| flow.is_break()),
+        }
     }
 
     fn items(&self, expr: &PathExpr, place: Place<'_>, sink: Sink<'_>) -> Outcome {
@@ -314,10 +337,7 @@ impl Evaluation<'_> {
             }
             PathExpr::Not(condition) => self.truth(condition, place)?.map(|holds| !holds),
             PathExpr::IsUnknown(condition) => Some(self.truth(condition, place)?.is_none()),
-            PathExpr::Exists(expr) if self.is_strict => operand(expr, false)?.map(|items| !items.is_empty()),
-            PathExpr::Exists(expr) => {
-                or_unknown(self.items(expr, place, &mut |_| Ok(Break(()))))?.map(|flow| flow.is_break())
-            }
+            PathExpr::Exists(expr) => or_unknown(self.exists(expr, place))?,
             PathExpr::Compare(symbol, pair) => {
                 let Some(left) = operand(&pair[0], true)? else { return Ok(None) };
                 let Some(right) = operand(&pair[1], *symbol != "starts with")? else { return Ok(None) };
