@@ -169,7 +169,7 @@ fn types_of(values: &[Typed]) -> Vec<SqlType> {
 struct Output {
     name: String,
     value: Typed,
-    /// The table's OID and the column's number, if the values are those of a table's column.
+    /// The table's OID and 1 more than the column's position, if the values are those of a table's column.
     origin: (u32, i16),
 }
 
@@ -215,7 +215,8 @@ pub(crate) fn bind_in_function(
 
 fn is_generated(state: &SessionState, output: &Output) -> bool {
     let (oid, number) = output.origin;
-    let column = state.schema.tables.get(&oid).and_then(|table| table.numbered_column(number.into()));
+    let column =
+        state.schema.tables.get(&oid).and_then(|table| table.columns.get(usize::try_from(number - 1).ok()?));
     column.is_some_and(|column| matches!(column.default, ColumnDefault::Generated(_)))
 }
 
@@ -398,7 +399,9 @@ impl<'a> Binder<'a> {
 
     /// Splits outputs into their expressions and their descriptions.
     fn result_columns(&mut self, outputs: Vec<Output>) -> SqlResult<(Vec<Scalar>, Vec<ResultColumn>)> {
-        let describe = |Output { name, value, origin: (table_oid, column_number) }| {
+        let describe = |Output { name, value, origin: (table_oid, place) }: Output| {
+            let source = self.state.schema.tables.get(&table_oid).zip(usize::try_from(place - 1).ok());
+            let column_number = source.map_or(place, |(table, position)| table.column_number(position));
             let Typed { scalar, sql_type, modifier, collation, position } = self.known(value)?;
             let fields = self.result_fields((sql_type, modifier), position)?;
             // The modifier of a row has a meaning only in the binder.

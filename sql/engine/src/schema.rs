@@ -680,6 +680,11 @@ impl IndexedColumn {
 }
 
 impl Column {
+    /// Returns whether the type is a `char` without a length, whose values count their trailing spaces.
+    pub(crate) fn counts_spaces(&self) -> bool {
+        self.sql_type.base == sql_types::BaseType::Bpchar && self.modifier < 0
+    }
+
     /// Returns a column that is nullable and has no default.
     pub(crate) fn new(name: &str, DeclaredType { sql_type, modifier, domain }: DeclaredType) -> Column {
         Column {

@@ -26,7 +26,7 @@ use crate::{
 
 /// Converts a value as an explicit cast does, without applying a modifier. NULL stays NULL.
 pub fn cast(datum: Datum, from: SqlType, to: SqlType, environment: &dyn Environment) -> SqlResult<Datum> {
-    let loses_padding = from.base == BaseType::Bpchar && to.base != BaseType::Bpchar;
+    let loses_padding = from.base == BaseType::Bpchar && to != from;
     let datum = if loses_padding { drop_padding(datum)? } else { datum };
     if datum.is_null() || cast_keeps_value(from, to) {
         return Ok(datum);

@@ -43,7 +43,7 @@ pub use charset::Charset;
 pub use coercion::{CastContext, cast_context, cast_keeps_value, common_type};
 pub use date_style::DateStyle;
 pub use datum::array::{Dimension, SqlArray, check_dimension_count, element_count};
-pub use datum::padding::{keep_padding, pad};
+pub use datum::padding::{drop_padding, keep_padding, pad};
 pub use datum::range::{BoundPlace, RangeBound, SqlRange};
 pub use datum::record::{RecordField, SqlRecord, TypeTree};
 pub use datum::{Datum, EnumValue};

@@ -135,7 +135,13 @@ impl Binder<'_> {
         let collation = Derivation::of([&left, &right]).map_err(|error| error.at(at))?;
         let mut convert = |value: Typed| match comparison_cast(value.sql_type, to) {
             Some(function) => Ok(Scalar::Call(Box::new(Call { function, arguments: vec![value.scalar] }))),
-            None if matches!(symbol, "=" | "<>") => self.convert(value, to),
+            // An index can serve the column itself.
+            None if matches!(symbol, "=" | "<>") => {
+                match super::padding::before_kept_padding(&value.scalar) {
+                    Some(column) if to == value.sql_type => Ok(column.clone()),
+                    _ => self.convert(value, to),
+                }
+            }
             None => collation.sort_key(self.convert(value, to)?, to),
         };
         Ok([convert(left)?, convert(right)?])

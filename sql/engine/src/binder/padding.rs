@@ -22,6 +22,13 @@ pub(super) fn kept_padding(value: Typed) -> Typed {
     }
 }
 
+/// Returns the value to which [`kept_padding`] was applied, if it was. Both compare alike.
+pub(super) fn before_kept_padding(scalar: &Scalar) -> Option<&Scalar> {
+    let Scalar::Call(call) = scalar else { return None };
+    let is_keeping = call.function.name == "bpchar" && call.function.defined_oid().is_none();
+    if let [value, _modifier] = &call.arguments[..] { is_keeping.then_some(value) } else { None }
+}
+
 fn call_with_modifier(function: ResolvedFunction, value: Typed) -> Typed {
     let (sql_type, arguments) =
         (function.result, vec![value.scalar, Scalar::Constant(value.modifier.into())]);

@@ -194,6 +194,9 @@ impl Printer<'_> {
                     self.type_after_value(sql_type, -1);
                 }
             }
+            _ if let Some(column) = super::padding::before_kept_padding(value) => {
+                self.column(column, sql_type)?
+            }
             Scalar::Cast { operand, from, to } => {
                 self.column(operand, *from)?;
                 [to, &sql_type]
@@ -363,7 +366,7 @@ impl Printer<'_> {
 
     fn value(&mut self, sql_type: SqlType, value: &Datum) {
         let mut stored = Vec::new();
-        write_stored(value, &mut stored);
+        write_stored(&self.binder.state.storable(value.clone()), &mut stored);
         self.pieces.push(Piece::Value(sql_type, stored));
     }
 

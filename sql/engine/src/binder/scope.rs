@@ -131,7 +131,7 @@ pub(super) fn table_relation(
             collation: Derivation::of_column(column.collation.as_deref()),
             position: 0,
         };
-        Output { name: column.name.clone(), value, origin: (table.oid, table.column_number(position)) }
+        Output { name: column.name.clone(), value, origin: (table.oid, position as i16 + 1) }
     });
     let namespace = (alias == table.name).then(|| state.schema.namespace_name(table.namespace).to_owned());
     NamedRelation { namespace, ..NamedRelation::new(alias, columns.collect()) }

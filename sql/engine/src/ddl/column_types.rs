@@ -123,9 +123,7 @@ fn conversion(
 
 /// Returns true if every stored value of the old column is the right value of the new column too.
 fn keeps_values(old: &Column, new: &Column) -> bool {
-    // Only a `char` without a length stores the number of its trailing spaces.
-    let counts_spaces = |column: &Column| column.sql_type.base == BaseType::Bpchar && column.modifier < 0;
-    if (new.domain.is_some() && new.domain != old.domain) || counts_spaces(old) != counts_spaces(new) {
+    if (new.domain.is_some() && new.domain != old.domain) || old.counts_spaces() != new.counts_spaces() {
         return false;
     } else if old.sql_type != new.sql_type {
         return new.modifier == -1

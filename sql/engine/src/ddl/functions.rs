@@ -419,6 +419,7 @@ fn check_body(change: &Change<'_, '_>, function: &Function) -> SqlResult<Option<
     let mut state = SessionState {
         schema: Arc::new(schema),
         function_settings: function.settings.clone(),
+        new_labels: Vec::new(),
         ..change.state.copy()
     };
     state.variables = state.pending_variables()?;

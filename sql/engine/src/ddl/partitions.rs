@@ -206,9 +206,14 @@ fn move_columns(change: &mut Change<'_, '_>, old: &Table, parent: &Table, moved:
         )
         .into());
     }
+    let order = Vec::from_iter(old.live_columns().map(|(position, _)| moved[position]));
+    if !order.is_sorted() && !change.state.is_upgraded() {
+        let feature = "attaching a table with another order of columns, before all nodes are upgraded,";
+        return Err(SqlError::unsupported(feature).into());
+    }
     let table = change.table_mut(old.oid)?;
     table.columns = parent.columns.iter().map(column_of_partition).collect();
-    table.column_order = old.live_columns().map(|(position, _)| moved[position]).collect();
+    table.column_order = order;
     if table.column_order.is_sorted() {
         table.column_order.clear();
     } else {

@@ -135,7 +135,7 @@ impl Executor<'_> {
         let mut is_needed = vec![false; table.columns.len()];
         positions.iter().for_each(|position| is_needed[*position] = true);
         let (mut values, mut count) = (vec![Datum::Null; table.columns.len()], 0);
-        self.visit_keys(table, &table.indexes[*index], &*read.keys, &mut |_, stored| {
+        self.visit_keys(table, &table.indexes[*index], (&*read.keys, true), &mut |_, stored| {
             decode_into(&self.state.schema, table, &stored, &mut values, |position| is_needed[position])?;
             if read.is_of_stream {
                 // The stream may no longer watch the table of this record.
@@ -154,19 +154,19 @@ impl Executor<'_> {
         })
     }
 
-    /// Visits each row that has one of the keys once, in the order of the index.
+    /// Visits each row that has one of the keys once, in the order of the index. With `needs_order`, it fails if Spanner has another one.
     pub(super) fn visit_keys(
         &self,
         table: &Table,
         index: &Index,
-        keys: &dyn Encoded<KeySpan>,
+        (keys, needs_order): (&dyn Encoded<KeySpan>, bool),
         visit: RowVisitor<'_>,
     ) -> RunResult<()> {
         let ranges = self.key_ranges(table, index, keys)?;
         let has_floats = index.columns.iter().any(|column| is_float(column.sql_type(table)));
         let is_exact = matches!(ranges[..], [KeyRange { is_single: true, .. }]);
         let visit = &mut |key: bytes::Bytes, stored: bytes::Bytes| {
-            if !has_floats || is_exact {
+            if !needs_order || !has_floats || is_exact {
                 return visit(key, stored);
             }
             let row = StoredRow::decode(&self.state.schema, table, key.clone(), &stored)?;

@@ -406,11 +406,13 @@ impl Executor<'_> {
         for (position, scalar) in &rules.generated {
             row[*position] = self.value_for_row(scalar, row)?;
         }
-        for (position, column) in table
-            .live_columns()
-            .filter(|(_, column)| column.domain.is_some() || column.sql_type.base.is_row())
-        {
-            self.check_type(&row[position], column.declared())?;
+        for (position, column) in table.live_columns() {
+            if column.domain.is_some() || column.sql_type.base.is_row() {
+                self.check_type(&row[position], column.declared())?;
+            }
+            if column.counts_spaces() {
+                row[position] = self.state.storable(std::mem::take(&mut row[position]));
+            }
         }
         let violation = |code, message, row: &[Datum]| {
             let values = self.describe_values(table, table.live_columns().map(|(position, _)| position), row);

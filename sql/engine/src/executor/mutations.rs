@@ -200,7 +200,7 @@ impl Executor<'_> {
         queue: &mut ReferenceQueue<'p>,
     ) -> RunResult<()> {
         let (table, mut rows) = (&*rules.table, RowQueue::default());
-        self.visit_keys(table, primary_key(table)?, keys, &mut |key, stored| {
+        self.visit_keys(table, primary_key(table)?, (keys, false), &mut |key, stored| {
             let row = StoredRow::decode(&self.state.schema, table, key, &stored)?;
             rows.push(&self.services.spill, (), row)?;
             Ok(Flow::Continue)

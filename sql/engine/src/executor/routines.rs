@@ -65,7 +65,12 @@ impl Executor<'_> {
             let declared = function.type_in_call(parameter.declared, types);
             let value = parameter.is_input().then(|| arguments.next()).flatten();
             value.map(|value| self.check_type(value, declared)).transpose()?;
-            variables.push((declared, value.cloned().unwrap_or_default()));
+            let value = value.cloned().unwrap_or_default();
+            // Only a domain gives a parameter a length, and its value then must not count its spaces.
+            variables.push((
+                declared,
+                if declared.modifier < 0 { value } else { sql_types::drop_padding(value)? },
+            ));
         }
         let result =
             DeclaredType { sql_type: resolved.result, ..function.type_in_call(function.result, types) };

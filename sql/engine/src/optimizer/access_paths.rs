@@ -295,10 +295,8 @@ fn key_bound(test: Test<'_>, columns: &[SortKey]) -> KeyBound {
 fn has_needed_values(scan: &Scan, index: &Index) -> bool {
     let table = &scan.target.table;
     // A key lacks the trailing spaces that a `char` without a length counts.
-    let is_whole_in_key = |column: &crate::schema::Column| {
-        is_key_readable(column.sql_type)
-            && (column.sql_type != sql_types::SqlType::BPCHAR || column.modifier >= 0)
-    };
+    let is_whole_in_key =
+        |column: &crate::schema::Column| is_key_readable(column.sql_type) && !column.counts_spaces();
     let has = |index: &Index, needed: usize| {
         index.positions().any(|column| column == needed)
             && index.positions().map(|position| &table.columns[position]).all(is_whole_in_key)

@@ -89,6 +89,7 @@ struct Savepoint {
     advisory_position: usize,
     deferred_checks: usize,
     role_changes: usize,
+    new_labels: usize,
     notifications: usize,
     channels: Channels,
     constraint_modes: ConstraintModes,
@@ -408,6 +409,7 @@ impl SqlSession {
         let (constraint_modes, role_changes) =
             (self.state.constraint_modes.clone(), self.state.role_changes.0.len());
         let (channels, kept_cursors) = (self.channels.clone(), self.state.cursors.opened);
+        let new_labels = self.state.new_labels.len();
         let block = self.require_explicit("SAVEPOINT")?;
         if block.savepoints.len() >= MAX_SAVEPOINTS {
             let message = format!("a transaction can have at most {MAX_SAVEPOINTS} savepoints");
@@ -429,6 +431,7 @@ impl SqlSession {
             advisory_position,
             deferred_checks: block.deferred_checks.position(),
             role_changes,
+            new_labels,
             notifications: block.notifications.position(),
             channels,
             constraint_modes,
@@ -492,6 +495,7 @@ impl SqlSession {
         block.notifications.roll_back_to(savepoint.notifications);
         self.channels = savepoint.channels.clone();
         self.state.role_changes.0.truncate(savepoint.role_changes);
+        self.state.new_labels.truncate(savepoint.new_labels);
         self.state.constraint_modes = savepoint.constraint_modes.clone();
         self.state.variables = savepoint.variables.clone();
     }

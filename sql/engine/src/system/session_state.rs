@@ -91,6 +91,16 @@ impl SessionState {
         }
     }
 
+    /// Returns whether no node of 0.2.0 can be in the cluster.
+    pub(crate) fn is_upgraded(&self) -> bool {
+        self.rights.store.catalog.cluster().version >= api::VersionRange::AFTER_SECOND_RELEASE
+    }
+
+    /// Returns a value in a form that all nodes can read. Those of 0.2.0 know no `char` that counts its trailing spaces.
+    pub(crate) fn storable(&self, value: Datum) -> Datum {
+        if self.is_upgraded() { value } else { sql_types::drop_padding(value.clone()).unwrap_or(value) }
+    }
+
     pub(crate) fn value_of_label(&self, label: &crate::schema::EnumLabel) -> SqlResult<Datum> {
         if self.new_labels.contains(&label.oid) {
             let message = format!("unsafe use of new value \"{}\" of an enum type", label.text);

@@ -107,3 +107,28 @@ SELECT free, id FROM codes;
 > NULL|3
 > a|1
 > b|2
+
+CREATE TABLE shorts (code char(3));
+> CREATE TABLE
+CREATE TABLE longs (code char(6));
+> CREATE TABLE
+INSERT INTO shorts VALUES ('a');
+> INSERT 0 1
+INSERT INTO longs VALUES ('a'), ('b');
+> INSERT 0 2
+CREATE VIEW both_codes AS SELECT code, 0 AS n FROM shorts FULL JOIN longs USING (code) WHERE code <> 'c ';
+> CREATE VIEW
+SELECT * FROM both_codes;
+> [code bpchar, n int4]
+> a  |0
+> b     |0
+SELECT code, 0 FROM shorts JOIN longs USING (code) WHERE code = 'a';
+> [code bpchar, ?column? int4]
+> a  |0
+CREATE DOMAIN three AS char(3);
+> CREATE DOMAIN
+CREATE FUNCTION text_of(three) RETURNS text LANGUAGE sql AS 'SELECT $1::text';
+> CREATE FUNCTION
+SELECT concat(text_of('a'::three), '.'), ('{a,b}'::char(10)::bpchar[])[1];
+> [concat text, bpchar bpchar]
+> a.|a

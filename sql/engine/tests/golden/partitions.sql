@@ -329,3 +329,16 @@ SELECT column_name FROM information_schema.columns WHERE table_name = 'turned' O
 > value
 > twice
 > day
+CREATE VIEW turned_days AS SELECT day, value FROM turned WHERE twice > 22;
+> CREATE VIEW
+SELECT * FROM turned_days;
+> [day int4, value text]
+> 12|b
+ALTER TABLE turned DROP value;
+> ERROR 2BP01
+CREATE TRIGGER noted BEFORE INSERT ON turned FOR EACH ROW WHEN (NEW.day = 14) EXECUTE FUNCTION note_row();
+> CREATE TRIGGER
+INSERT INTO turned (day) VALUES (14), (15) RETURNING day, value LIKE '(%';
+> [day int4, ?column? bool]
+> 14|t
+> 15|f

@@ -159,3 +159,22 @@ DO $$ BEGIN RAISE division_by_zero USING ERRCODE = '22012'; END $$;
 > ERROR 42601
 DO $$ BEGIN RAISE division_by_zero USING MESSAGE = 'one'; END $$;
 > ERROR 22012
+
+-- A definition does not use a label yet, and one that was rolled back leaves no trace.
+BEGIN;
+> BEGIN
+SAVEPOINT s;
+> SAVEPOINT
+ALTER TYPE mood ADD VALUE 'undone';
+> ALTER TYPE
+CREATE VIEW moods AS SELECT enum_range(NULL::mood)::text;
+> CREATE VIEW
+ROLLBACK TO s;
+> ROLLBACK
+CREATE TYPE fresh AS ENUM ('a', 'b');
+> CREATE TYPE
+SELECT enum_range(NULL::fresh)::text;
+> [enum_range text]
+> {a,b}
+COMMIT;
+> COMMIT

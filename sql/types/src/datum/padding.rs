@@ -28,7 +28,7 @@ pub fn keep_padding(datum: Datum, modifier: i32) -> SqlResult<Datum> {
 }
 
 /// Undoes [`keep_padding`], as each cast to another type does.
-pub(crate) fn drop_padding(datum: Datum) -> SqlResult<Datum> {
+pub fn drop_padding(datum: Datum) -> SqlResult<Datum> {
     match datum {
         Datum::Padded(text, _) => Ok(Datum::Text(text)),
         _ => datum.map_elements(drop_padding),

@@ -282,6 +282,8 @@ def nan_in_keys():
     for attempt in scores, lambda: scores(limit=1), lambda: scores(low):
         refused(attempt, exceptions.MethodNotImplemented, "NaN")
     expect(str(scores(KeySet([[float("nan")]]))), "[nan]")
+    mutate(database, ("delete", "scores", ALL))
+    expect(scores(), [])
     database.update_ddl(["DROP TABLE scores"]).result()
 
 
