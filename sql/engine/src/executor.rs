@@ -4,6 +4,7 @@
 //! causes, such as locks, is only collected as [`Effects`], because the session may run the statement again. A run waits only
 //! through its [`Host`], for things that its result depends on.
 
+mod accesses;
 mod acting;
 mod aggregates;
 mod built_in_triggers;

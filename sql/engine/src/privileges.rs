@@ -6,7 +6,6 @@
 mod actor;
 mod cluster;
 mod objects;
-mod plans;
 mod protected;
 mod switching;
 

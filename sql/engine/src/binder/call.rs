@@ -275,9 +275,9 @@ impl Binder<'_> {
             .into_iter()
             .flat_map(|found| found.labels());
         self.count_work(labels.clone().count())?;
-        let mut values = labels.map(|label| match self.notes {
-            Some(_) => Ok(Datum::enum_value(label.rank, &label.text)),
-            None => self.state.value_of_label(label),
+        let mut values = labels.map(|label| match self.is_defining {
+            true => Ok(Datum::enum_value(label.rank, &label.text)),
+            false => self.state.value_of_label(label),
         });
         let (value, result) = match name {
             "enum_range" => (Some(Datum::array(values.collect::<SqlResult<_>>()?)), sql_type.array()),

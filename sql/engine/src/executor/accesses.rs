@@ -2,9 +2,9 @@
 
 use sql_types::SqlResult;
 
-use super::Protected;
 use crate::{
     plan::{Layout, ViewAccess},
+    privileges::Protected,
     system::SessionState,
 };
 
