@@ -8,12 +8,8 @@ const KINDS: [&str; 4] = ["Refused", "Limits and costs", "Shown differently", "A
 /// Heading of the differences that are still silent.
 const OPEN: &str = "Not mended yet";
 /// The pages that may have the heading [`OPEN`]. This list only shrinks.
-const PAGES_WITH_OPEN: [&str; 4] = [
-    "docs/kafka/compatibility.md",
-    "docs/postgresql/compatibility.md",
-    "docs/spanner/compatibility.md",
-    REGRESSION_PAGE,
-];
+const PAGES_WITH_OPEN: [&str; 3] =
+    ["docs/postgresql/compatibility.md", "docs/spanner/compatibility.md", REGRESSION_PAGE];
 
 /// The page that consists only of differences.
 const REGRESSION_PAGE: &str = "tests/applications/sql-regression/differences.md";

@@ -97,6 +97,12 @@ pub(super) fn attach(
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).into());
     }
     let moved = positions_in(&parent, &table)?;
+    if let Some(lacking) =
+        parent.checks.iter().find(|check| table.checks.iter().all(|own| own.name != check.name))
+    {
+        let message = format!("child table is missing constraint \"{}\"", lacking.name);
+        return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).into());
+    }
     if table.columns.len() != parent.columns.len()
         || table.live_columns().any(|(position, _)| moved[position] != position)
     {
