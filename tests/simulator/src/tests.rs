@@ -124,7 +124,7 @@ fn a_run_that_restores_a_point_is_repeatable() {
 }
 
 #[test]
-#[ignore = "cargo xtask test --more"]
+#[ignore = "cargo xtask test --long models"]
 fn seeds_that_once_found_a_bug_pass() {
     for regression in REGRESSION_SEEDS {
         // These seeds are older than the rounds of erasure, which would change their runs.

@@ -303,7 +303,7 @@ fn asyncpg_and_sqlalchemy_work_on_followers() {
 }
 
 #[test]
-#[ignore = "cargo xtask test --more"]
+#[ignore = "cargo xtask test --long clusters"]
 fn histories_have_no_anomalies_while_leaders_are_killed_paused_and_cut_off() {
     need_python!();
     let mut cluster = Cluster::start("postgresql-histories", &["a", "b", "c"]);
