@@ -96,7 +96,9 @@ fn a_power_cut_during_compaction_changes_the_last_value_of_no_key() {
         sim.record_crash_points();
         node.compact(group);
         let values = values_after(&written);
-        assert_eq!(node.consume(group).1.len(), values.len());
+        // The last record of a partition stays, so that consumers reach its end.
+        let ends_with_tombstone = matches!(written.last(), Some((_, None)));
+        assert_eq!(node.consume(group).1.len(), values.len() + usize::from(ends_with_tombstone));
         for (seed, point) in (100 * round..).zip(sim.take_crash_points()) {
             let mut restarted = TestNode::start(&point.crash(seed).0).unwrap();
             let (end, records) = restarted.consume(group);
