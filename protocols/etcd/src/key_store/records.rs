@@ -5,7 +5,7 @@
 //! | `A`, lease id, key | empty; the key is attached to the lease |
 //! | `C`, key | `KeyValue`: the current version of the key |
 //! | `K`, key | empty; the key exists, so keys can be counted without reading their values |
-//! | `L`, lease id | [`Lease`] |
+//! | `L`, lease id | `LeaseGrantRequest` |
 //! | `M` | [`Counters`] |
 //! | `R`, revision, number of the change in the revision | [`Change`]: the history |
 //! | `V`, escaped key, `i64::MAX` - revision | [`EarlierVersion`], the latest one first |
