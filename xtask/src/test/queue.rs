@@ -27,11 +27,13 @@ const IDLE_CORES_MIN: f64 = 0.2;
 /// An upload of S3 passes each piece through several threads, so beside other tests it mostly waits for a core.
 /// The slow clients move 9 GB, which delays the tests that count round trips.
 /// The test of a slow disk compares the latencies of two moments, so the load must be the same at both.
-pub(crate) const ALONE: [&str; 5] = [
+pub(crate) const ALONE: [&str; 7] = [
     "it::gcs::slow_clients_of_each_protocol_take_little_memory_and_lose_no_byte",
     "it::isolation::the_costliest_requests_of_one_protocol_delay_no_other",
     "it::kafka::a_busy_producer_causes_no_election_and_ends_no_session",
     "it::promises::partial_faults::clients_of_the_other_nodes_do_not_wait_for_a_slow_disk",
+    "it::promises::regions::all_protocols_go_on_after_the_loss_of_each_region",
+    "it::promises::regions::requests_need_few_round_trips_between_regions",
     "it::s3::large_objects_pass_with_and_without_tls_and_through_a_restore",
 ];
 

@@ -342,15 +342,26 @@ impl<'a> Printer<'a> {
             }
             (_, None) => self.text(" ON true"),
             (_, Some(pairs)) => {
-                for (place, [left, right]) in pairs.iter().enumerate() {
-                    self.text(if place == 0 { " ON " } else { " AND " });
-                    self.column(&left.scalar, left.sql_type)?;
-                    let compared = comparison_type("=", left.sql_type, right.sql_type)?;
-                    self.symbol("=", extension_of_overload("=", &[compared; 2]));
-                    self.column(&right.scalar, right.sql_type)?;
-                }
+                self.text(" ON ");
+                self.enclosed(false, |printer| printer.equalities(pairs))?;
             }
         }
         Ok(())
+    }
+
+    /// Prints what `USING` compares, with the parentheses of a written condition, so that a restore keeps the text.
+    fn equalities(&mut self, pairs: &[[crate::binder::Typed; 2]]) -> SqlResult<()> {
+        self.enclosed(false, |printer| {
+            if let [[left, right]] = pairs {
+                printer.column(&left.scalar, left.sql_type)?;
+                let compared = comparison_type("=", left.sql_type, right.sql_type)?;
+                printer.symbol("=", extension_of_overload("=", &[compared; 2]));
+                return printer.column(&right.scalar, right.sql_type);
+            }
+            pairs.chunks(1).enumerate().try_for_each(|(place, pair)| {
+                printer.text(if place == 0 { "" } else { " AND " });
+                printer.equalities(pair)
+            })
+        })
     }
 }
