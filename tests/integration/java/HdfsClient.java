@@ -613,6 +613,7 @@ public class HdfsClient {
                     case "writer" -> writeLog();
                     case "web" -> checkWeb(words[1]);
                     case "allowed" -> checkAllowed(new Path(words[1]));
+                    case "open" -> fs.setPermission(new Path(words[1]), new FsPermission("777"));
                     case "denied" -> checkDenied(new Path(words[1]));
                     default -> throw new IllegalArgumentException("unknown case " + argument);
                 }

@@ -106,7 +106,10 @@ fn the_java_client_logs_in_with_the_token_that_the_command_writes() {
         command.env("HADOOP_TOKEN_FILE_LOCATION", token);
         start(command).finish();
     };
-    run(&add_hadoop_token(&nodes[0], ADMIN), &["allowed=/shared/other", &web_case(&nodes[0])]);
+    run(
+        &add_hadoop_token(&nodes[0], ADMIN),
+        &["allowed=/shared/other", "open=/shared", &web_case(&nodes[0])],
+    );
     let write_token = |user: &str, file: &Path| {
         operator(&nodes[0], &["user", "hadoop-token", user, file.to_str().unwrap()]).output().unwrap()
     };
