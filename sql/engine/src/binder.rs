@@ -67,7 +67,7 @@ use crate::{
     limits::StackLimit,
     plan::{Action, EXPRESSION_BYTES, Layout, Node, Plan, Rows, Scalar, SpecialFunction},
     results::ResultColumn,
-    schema::{ColumnDefault, DeclaredType},
+    schema::{ColumnDefault, DeclaredType, Table},
     system::SessionState,
 };
 
@@ -169,7 +169,7 @@ fn types_of(values: &[Typed]) -> Vec<SqlType> {
 struct Output {
     name: String,
     value: Typed,
-    /// The table's OID and 1 more than the column's position, if the values are those of a table's column.
+    /// Names the table column that supplies the values, by the table's OID and the 1-based storage position. Otherwise `(0, 0)`.
     origin: (u32, i16),
 }
 
@@ -213,10 +213,14 @@ pub(crate) fn bind_in_function(
     Ok((binder.into_plan(action, columns)?, read))
 }
 
+/// Finds the table and the position of the column that an [`Output::origin`] names.
+fn source_column(state: &SessionState, (oid, place): (u32, i16)) -> Option<(&Table, usize)> {
+    Some((state.schema.tables.get(&oid)?, usize::try_from(place - 1).ok()?))
+}
+
 fn is_generated(state: &SessionState, output: &Output) -> bool {
-    let (oid, number) = output.origin;
     let column =
-        state.schema.tables.get(&oid).and_then(|table| table.columns.get(usize::try_from(number - 1).ok()?));
+        source_column(state, output.origin).and_then(|(table, position)| table.columns.get(position));
     column.is_some_and(|column| matches!(column.default, ColumnDefault::Generated(_)))
 }
 
@@ -400,7 +404,7 @@ impl<'a> Binder<'a> {
     /// Splits outputs into their expressions and their descriptions.
     fn result_columns(&mut self, outputs: Vec<Output>) -> SqlResult<(Vec<Scalar>, Vec<ResultColumn>)> {
         let describe = |Output { name, value, origin: (table_oid, place) }: Output| {
-            let source = self.state.schema.tables.get(&table_oid).zip(usize::try_from(place - 1).ok());
+            let source = source_column(self.state, (table_oid, place));
             let column_number = source.map_or(place, |(table, position)| table.column_number(position));
             let Typed { scalar, sql_type, modifier, collation, position } = self.known(value)?;
             let fields = self.result_fields((sql_type, modifier), position)?;

@@ -680,7 +680,7 @@ impl IndexedColumn {
 }
 
 impl Column {
-    /// Returns whether the type is a `char` without a length, whose values count their trailing spaces.
+    /// Returns whether the type is `bpchar` without a length. Only such a column stores the trailing spaces of its values.
     pub(crate) fn counts_spaces(&self) -> bool {
         self.sql_type.base == sql_types::BaseType::Bpchar && self.modifier < 0
     }

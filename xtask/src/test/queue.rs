@@ -27,6 +27,7 @@ const IDLE_CORES_MIN: f64 = 0.2;
 /// An upload of S3 passes each piece through several threads, so beside other tests it mostly waits for a core.
 /// The slow clients move 9 GB, which delays the tests that count round trips.
 /// The test of a slow disk compares the latencies of two moments, so the load must be the same at both.
+/// The tests of regions have deadlines, which they miss if they share the cores with each other.
 pub(crate) const ALONE: [&str; 7] = [
     "it::gcs::slow_clients_of_each_protocol_take_little_memory_and_lose_no_byte",
     "it::isolation::the_costliest_requests_of_one_protocol_delay_no_other",

@@ -135,7 +135,7 @@ impl Binder<'_> {
         let collation = Derivation::of([&left, &right]).map_err(|error| error.at(at))?;
         let mut convert = |value: Typed| match comparison_cast(value.sql_type, to) {
             Some(function) => Ok(Scalar::Call(Box::new(Call { function, arguments: vec![value.scalar] }))),
-            // An index can serve the column itself.
+            // Compare the bare column, because a call around it would rule out its index.
             None if matches!(symbol, "=" | "<>") => {
                 match super::padding::before_kept_padding(&value.scalar) {
                     Some(column) if to == value.sql_type => Ok(column.clone()),

@@ -22,7 +22,7 @@ pub(super) fn kept_padding(value: Typed) -> Typed {
     }
 }
 
-/// Returns the value to which [`kept_padding`] was applied, if it was. Both compare alike.
+/// Unwraps a call that [`kept_padding`] has added. Comparisons ignore trailing spaces, so they can use the argument.
 pub(super) fn before_kept_padding(scalar: &Scalar) -> Option<&Scalar> {
     let Scalar::Call(call) = scalar else { return None };
     let is_keeping = call.function.name == "bpchar" && call.function.defined_oid().is_none();

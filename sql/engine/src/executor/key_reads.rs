@@ -154,7 +154,7 @@ impl Executor<'_> {
         })
     }
 
-    /// Visits each row that has one of the keys once, in the order of the index. With `needs_order`, it fails if Spanner has another one.
+    /// Visits each row that has one of the keys once, in the order of the index. With `needs_order`, it fails at a key with NaN, which Spanner sorts first.
     pub(super) fn visit_keys(
         &self,
         table: &Table,

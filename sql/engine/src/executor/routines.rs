@@ -66,7 +66,7 @@ impl Executor<'_> {
             let value = parameter.is_input().then(|| arguments.next()).flatten();
             value.map(|value| self.check_type(value, declared)).transpose()?;
             let value = value.cloned().unwrap_or_default();
-            // Only a domain gives a parameter a length, and its value then must not count its spaces.
+            // A domain over `char(n)` implies the trailing spaces, so the argument must not carry its own.
             variables.push((
                 declared,
                 if declared.modifier < 0 { value } else { sql_types::drop_padding(value)? },

@@ -91,12 +91,12 @@ impl SessionState {
         }
     }
 
-    /// Returns whether no node of 0.2.0 can be in the cluster.
+    /// Returns whether all nodes run a release after 0.2.0, so that new stored formats are safe.
     pub(crate) fn is_upgraded(&self) -> bool {
         self.rights.store.catalog.cluster().version >= api::VersionRange::AFTER_SECOND_RELEASE
     }
 
-    /// Returns a value in a form that all nodes can read. Those of 0.2.0 know no `char` that counts its trailing spaces.
+    /// Removes the trailing spaces of a `bpchar` during a rolling upgrade, because 0.2.0 cannot decode [`Datum::Padded`].
     pub(crate) fn storable(&self, value: Datum) -> Datum {
         if self.is_upgraded() { value } else { sql_types::drop_padding(value.clone()).unwrap_or(value) }
     }

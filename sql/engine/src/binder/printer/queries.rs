@@ -349,19 +349,25 @@ impl<'a> Printer<'a> {
         Ok(())
     }
 
-    /// Prints what `USING` compares, with the parentheses of a written condition, so that a restore keeps the text.
+    /// Prints `USING` as the same text as the equivalent `ON`, so that a dump does not change when it is restored.
     fn equalities(&mut self, pairs: &[[crate::binder::Typed; 2]]) -> SqlResult<()> {
+        if let [only] = pairs {
+            return self.equality(only);
+        }
         self.enclosed(false, |printer| {
-            if let [[left, right]] = pairs {
-                printer.column(&left.scalar, left.sql_type)?;
-                let compared = comparison_type("=", left.sql_type, right.sql_type)?;
-                printer.symbol("=", extension_of_overload("=", &[compared; 2]));
-                return printer.column(&right.scalar, right.sql_type);
-            }
-            pairs.chunks(1).enumerate().try_for_each(|(place, pair)| {
+            pairs.iter().enumerate().try_for_each(|(place, pair)| {
                 printer.text(if place == 0 { "" } else { " AND " });
-                printer.equalities(pair)
+                printer.equality(pair)
             })
+        })
+    }
+
+    fn equality(&mut self, [left, right]: &[crate::binder::Typed; 2]) -> SqlResult<()> {
+        let compared = comparison_type("=", left.sql_type, right.sql_type)?;
+        self.enclosed(false, |printer| {
+            printer.column(&left.scalar, left.sql_type)?;
+            printer.symbol("=", extension_of_overload("=", &[compared; 2]));
+            printer.column(&right.scalar, right.sql_type)
         })
     }
 }
