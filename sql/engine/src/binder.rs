@@ -105,6 +105,8 @@ struct Binder<'a> {
     constants: Vec<Typed>,
     /// Records the resolved names and the types of literals. Only a new definition needs this.
     notes: Option<Notes>,
+    /// The position of the last operator or function that has turned out to be that of an extension.
+    last_overload: Option<usize>,
     /// `true` if the query is only checked for a definition, and never runs.
     is_defining: bool,
     /// The OIDs of the views whose queries are being bound, innermost last.
@@ -304,6 +306,7 @@ impl<'a> Binder<'a> {
             without_subqueries: None,
             constants: Vec::new(),
             notes: None,
+            last_overload: None,
             is_defining: false,
             views: Vec::new(),
             secured_tables: Vec::new(),

@@ -30,6 +30,8 @@ pub(crate) const TABLE_OID: usize = 1;
 pub(crate) const TABLE_NAME: usize = 3;
 pub(crate) const OLD_VALUES: usize = 8;
 pub(crate) const NEW_VALUES: usize = 9;
+/// One flag for each column. If the transaction has deleted the row and inserted it again, two more say whether the stream shows
+/// the deletion and the insertion.
 pub(crate) const WRITTEN: usize = 10;
 
 /// The values of the option `value_capture_type`. The first one is the default.
@@ -131,11 +133,11 @@ pub(crate) fn pack(row: Option<&[Datum]>, positions: &[usize]) -> Datum {
 }
 
 impl ChangedRow {
-    /// Decodes a row of [`SqlSession::read_changes`](crate::SqlSession::read_changes).
+    /// Decodes a row of [`SqlSession::read_changes`](crate::SqlSession::read_changes). A replaced row gives a deletion and an insertion.
     ///
     /// # Errors
     /// XX000 if the row is damaged.
-    pub fn decode(row: &[Datum]) -> SqlResult<ChangedRow> {
+    pub fn decode(row: &[Datum]) -> SqlResult<Vec<ChangedRow>> {
         let damaged = || SqlError::internal("a record of a change stream is damaged");
         let [
             Datum::Timestamp(committed_at),
@@ -183,13 +185,20 @@ impl ChangedRow {
             columns.iter().map(|_| read_stored(&mut rest).map(filled)).collect::<SqlResult<_>>().map(Some)
         };
         let (old, new) = (unpack(old)?, unpack(new)?);
-        Ok(ChangedRow {
+        let whole = ChangedRow {
             committed_at: *committed_at,
             table: table.to_string(),
             capture_type: capture_type.to_string(),
             columns,
             old,
             new,
-        })
+        };
+
+        let [Datum::Bool(shows_deletion), Datum::Bool(shows_insertion)] = written[whole.columns.len()..]
+        else {
+            return Ok(vec![whole]);
+        };
+        let deletion = shows_deletion.then(|| ChangedRow { new: None, ..whole.clone() });
+        Ok(deletion.into_iter().chain(shows_insertion.then_some(ChangedRow { old: None, ..whole })).collect())
     }
 }

@@ -13,6 +13,8 @@ pub(crate) struct ConstraintModes {
     all: Option<bool>,
     /// The modes that were set since then, by the OID of a foreign key or of the index of a unique constraint.
     named: BTreeMap<u32, bool>,
+    /// `true` after any `IMMEDIATE`. A check may then have run, and be kept only for a rollback to a savepoint.
+    pub(crate) has_run_checks: bool,
 }
 
 impl ConstraintModes {
@@ -24,10 +26,11 @@ impl ConstraintModes {
         are_deferred: bool,
     ) -> SqlResult<ConstraintModes> {
         let mut modes = if names.is_empty() {
-            ConstraintModes { all: Some(are_deferred), named: BTreeMap::new() }
+            ConstraintModes { all: Some(are_deferred), named: BTreeMap::new(), ..*self }
         } else {
             self.clone()
         };
+        modes.has_run_checks |= !are_deferred;
         for name in names {
             modes.named.extend(
                 deferrable_constraints((schema, search_path), name, are_deferred)?

@@ -77,7 +77,7 @@ use sql_types::{
 pub(crate) use self::{
     cached_plan::{CachedPlan, estimated_memory},
     copied_rows::CopyStep,
-    deferred::DeferredCheck,
+    deferred::{DeferredCheck, pending_checks},
     exclusions::excluding_operators,
     index_build::{BuildStage, IndexBuild},
     key_reads::BoundRead,

@@ -9,7 +9,7 @@ use sql_syntax::ast::{RoleAction, RoleName, RoleOptions};
 use sql_types::{SqlError, SqlResult, SqlState, count_steps};
 
 use crate::{
-    access::PREDEFINED_ROLES,
+    access::{Holder, PREDEFINED_ROLES},
     interruption::read_only_error,
     role_changes::{PLAIN_PASSWORD, RoleChanges, undefined_role},
     role_options::{BYPASSES_POLICIES, CREATES_DATABASES, defaults_of, defaults_prefix},
@@ -31,6 +31,11 @@ pub(crate) fn run_role_statement(
     let (committed, mut all, mut notices) = (rights.roles(), state.role_changes.clone(), Vec::new());
     for change in access_changes(state, name, action)? {
         rights.check_access_change(&change).map_err(|error| role_error(&error))?;
+        if let AccessChange::DropRole { name } = &change
+            && let Some(id) = all.find(&committed, name)
+        {
+            check_policies(state, name, Holder::Role(id))?;
+        }
         match check_change(&all, &committed, &change, action)? {
             Some(notice) => notices.push(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, notice)),
             None => all.add(change)?,
@@ -38,6 +43,17 @@ pub(crate) fn run_role_statement(
     }
     check_superusers(&state.role_changes.apply_to(committed.clone()), &all.apply_to(committed))?;
     Ok((all, notices))
+}
+
+/// Fails if a policy names a role that is dropped. A new role of that name would otherwise escape a restrictive one.
+fn check_policies(state: &SessionState, name: &str, role: Holder) -> SqlResult<()> {
+    let Some((table, policy)) = state.schema.policies().find(|(_, policy)| policy.roles.contains(&role))
+    else {
+        return Ok(());
+    };
+    let message = format!("role \"{name}\" cannot be dropped because some objects depend on it");
+    let detail = format!("target of policy {} on table {}", policy.name, table.name);
+    Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message).with_detail(detail))
 }
 
 /// Fails if a role becomes a superuser through a membership. That is the rule of the store, but PostgreSQL's programs expect that

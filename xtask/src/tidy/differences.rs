@@ -5,10 +5,10 @@ use super::sources::{SourceFile, Sources};
 /// The kinds of differences that cannot give a program a wrong answer without an error.
 const KINDS: [&str; 4] = ["Refused", "Limits and costs", "Shown differently", "Also allowed by the original"];
 
-/// Heading of the differences that are still silent.
-const OPEN: &str = "Not mended yet";
-/// The pages that may have the heading [`OPEN`]. This list only shrinks.
-const PAGES_WITH_OPEN: [&str; 3] =
+/// Heading of the requests that succeed although the original rejects them.
+const ACCEPTED: &str = "Accepted only here";
+/// The pages that may have the heading [`ACCEPTED`]. This list only shrinks.
+const PAGES_WITH_ACCEPTED: [&str; 3] =
     ["docs/postgresql/compatibility.md", "docs/spanner/compatibility.md", REGRESSION_PAGE];
 
 /// The page that consists only of differences.
@@ -26,7 +26,7 @@ fn misplaced_lines(file: &SourceFile) -> Vec<String> {
     let is_whole_page = file.path == REGRESSION_PAGE;
     let kind_mark = if is_whole_page { "## " } else { "### " };
     let is_kind =
-        |name| KINDS.contains(&name) || name == OPEN && PAGES_WITH_OPEN.contains(&file.path.as_str());
+        |name| KINDS.contains(&name) || name == ACCEPTED && PAGES_WITH_ACCEPTED.contains(&file.path.as_str());
 
     let (mut is_in_section, mut has_kind, mut broken) = (is_whole_page, false, Vec::new());
     for (number, line) in (1..).zip(file.text.lines()) {
@@ -50,7 +50,7 @@ mod tests {
 
     #[test]
     fn a_difference_needs_one_of_the_headings() {
-        let text = "## What works\n- a\n## What differs\n- b\n### Refused\n- c\n### Not mended yet\n- d\n## Limits\n### Other\n- e";
+        let text = "## What works\n- a\n## What differs\n- b\n### Refused\n- c\n### Accepted only here\n- d\n## Limits\n### Other\n- e";
         let lines = |path: &str| {
             let broken =
                 misplaced_lines(&SourceFile { path: path.into(), text: text.into(), executable: false });

@@ -174,18 +174,17 @@ impl Reader {
             (session.read_changes(&query.name, [self.sent_up_to, up_to]).await?, false);
         loop {
             let row = if session.supervisor().load_rows(&mut rows).await? { rows.next_row() } else { None };
-            let row = session.supervisor().run(|| row.as_deref().map(ChangedRow::decode).transpose()).await?;
-            if let Some(time) = transaction
-                .first()
-                .map(|first| first.committed_at)
-                .filter(|time| row.as_ref().is_none_or(|row| row.committed_at != *time))
-            {
+            let changes =
+                session.supervisor().run(|| row.as_deref().map(ChangedRow::decode).transpose()).await?;
+            if let Some(time) = transaction.first().map(|first| first.committed_at).filter(|time| {
+                changes.as_ref().is_none_or(|changes| changes.iter().any(|row| row.committed_at != *time))
+            }) {
                 self.send(session, Record::of_transaction(std::mem::take(&mut transaction)), Some(time))
                     .await?;
                 has_records = true;
             }
-            let Some(row) = row else { break };
-            transaction.push(row);
+            let Some(changes) = changes else { break };
+            transaction.extend(changes);
         }
         if is_heartbeat_due && !has_records && up_to > self.sent_up_to {
             self.send(session, vec![Record::Heartbeat(up_to)], Some(up_to)).await?;

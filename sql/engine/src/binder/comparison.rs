@@ -84,6 +84,16 @@ impl Binder<'_> {
         self.apply_operator(symbol, left, right, at)
     }
 
+    /// Refuses an operator of `pg_catalog` for the types of an extension. PostgreSQL would compare `citext` as `text`.
+    pub(super) fn built_in_operation(&mut self, operation: &Expr) -> SqlResult<Typed> {
+        let value = self.expression(operation)?;
+        if self.last_overload != Some(operation.position) {
+            return Ok(value);
+        }
+        let error = SqlError::unsupported("OPERATOR(pg_catalog.…) in place of the operator of an extension");
+        Err(error.with_hint("Cast the operands to text.").at(operation.position))
+    }
+
     pub(super) fn chain(&mut self, first: &Expr, links: &[ChainLink]) -> SqlResult<Typed> {
         let (mut value, mut steps) = (self.expression(first)?, Vec::new());
         for (number, ChainLink { symbol, right, position }) in links.iter().enumerate() {

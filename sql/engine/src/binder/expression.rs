@@ -47,6 +47,7 @@ impl Binder<'_> {
                 Err(error_at(SqlState::SYNTAX_ERROR, "DEFAULT is not allowed in this context", at))
             }
             ExprKind::Operator { symbol, left, right } => self.operator(symbol, left.as_deref(), right, at),
+            ExprKind::BuiltIn(operation) => self.built_in_operation(operation),
             ExprKind::Chain { first, links } => self.chain(first, links),
             ExprKind::Case { operand, branches, otherwise } => {
                 let value = self.case(operand.as_deref(), branches, otherwise.as_deref(), at)?;

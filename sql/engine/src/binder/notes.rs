@@ -61,9 +61,9 @@ pub(super) struct NotedColumn {
 impl Binder<'_> {
     /// Records the extension that has an operator or a function for these types, if there is one.
     pub(super) fn note_overload(&mut self, name: &str, arguments: &[SqlType], at: usize) {
-        if let Some(notes) = &mut self.notes
-            && let Some(extension) = extension_of_overload(name, arguments)
-        {
+        let Some(extension) = extension_of_overload(name, arguments) else { return };
+        self.last_overload = Some(at);
+        if let Some(notes) = &mut self.notes {
             notes.extensions.insert((at, name.to_owned()), extension);
         }
     }

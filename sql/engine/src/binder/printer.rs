@@ -115,6 +115,13 @@ fn needs_parentheses(kind: &ExprKind, place: Place<'_>) -> bool {
     }
 }
 
+/// Refuses a construct that cannot name its operator's namespace. PostgreSQL would restore it from a dump with another operator.
+fn lacks_namespace(construct: &str, extension: &str, at: usize) -> SqlError {
+    SqlError::unsupported(format_args!("{construct} with {extension} in a definition"))
+        .with_hint("Compare each value by an operator of its own.")
+        .at(at)
+}
+
 fn has_operator(kind: &ExprKind) -> bool {
     use ExprKind::*;
     matches!(kind, Operator { .. } | Chain { .. } | And(_) | Or(_) | Not(_) | Is { .. } | IsDistinct { .. })
@@ -287,6 +294,7 @@ impl Printer<'_> {
         match &expr.kind {
             kind if has_operator(kind) => self
                 .enclosed(needs_parentheses(kind, place), |printer| printer.operation(kind, expr.position))?,
+            ExprKind::BuiltIn(operation) => self.bare(operation, place)?,
             ExprKind::Literal(literal) => self.literal(literal, expr.position)?,
             ExprKind::Parameter(number) if self.binder.locals.is_some() => self.text(&format!("${number}")),
             ExprKind::Column(_) | ExprKind::Star(_) => self.reference(expr.position)?,
@@ -383,8 +391,11 @@ impl Printer<'_> {
     }
 
     /// Returns the extension of the operator at a position. The fields of a row may need operators of several namespaces.
-    fn extension(&self, left: &Expr, symbol: &str, at: usize) -> Option<&'static str> {
-        self.notes.extension(symbol, at).filter(|_| !is_row(left))
+    fn extension(&self, left: &Expr, symbol: &str, at: usize) -> SqlResult<Option<&'static str>> {
+        match self.notes.extension(symbol, at) {
+            Some(extension) if is_row(left) => Err(lacks_namespace("a comparison of rows", extension, at)),
+            other => Ok(other),
+        }
     }
 
     fn infix(&mut self, left: &Expr, symbol: &str, extension: Option<&str>, right: &Expr) -> SqlResult<()> {
@@ -397,7 +408,7 @@ impl Printer<'_> {
         let not = |is_negated: &bool| if *is_negated { "NOT " } else { "" };
         match kind {
             ExprKind::Operator { symbol, left: Some(left), right } => {
-                self.infix(left, symbol, self.extension(left, symbol, at), right)
+                self.infix(left, symbol, self.extension(left, symbol, at)?, right)
             }
             ExprKind::Operator { symbol, right, .. } => {
                 self.text(&format!("{symbol} "));
@@ -440,6 +451,9 @@ impl Printer<'_> {
                     printer.infix(operand, "<=", printer.notes.extension("<=", at), high)
                 })
             }
+            ExprKind::Between { .. } if let Some(extension) = self.notes.extension(">=", at) => {
+                Err(lacks_namespace("this form of BETWEEN", extension, at))
+            }
             ExprKind::Between { operand, low, high, is_negated, is_symmetric } => {
                 self.infix(
                     operand,
@@ -453,7 +467,7 @@ impl Printer<'_> {
             ExprKind::InList { operand, list, is_negated } => self.in_list(operand, list, *is_negated, at),
             ExprKind::QuantifiedArray { left, symbol, quantifier, array } => {
                 self.operand(left, Place::Other)?;
-                self.symbol(symbol, self.extension(left, symbol, at));
+                self.symbol(symbol, self.extension(left, symbol, at)?);
                 self.arguments(
                     if *quantifier == Quantifier::All { "ALL (" } else { "ANY (" },
                     std::slice::from_ref(array),
@@ -462,7 +476,7 @@ impl Printer<'_> {
             }
             ExprKind::QuantifiedQuery { left, symbol, quantifier, query } => {
                 self.operand(left, Place::Other)?;
-                let extension = self.extension(left, symbol, at);
+                let extension = self.extension(left, symbol, at)?;
                 if (symbol.as_str(), *quantifier, extension) == ("=", Quantifier::Any, None) {
                     return self.subquery(" IN (", query);
                 }
@@ -474,7 +488,7 @@ impl Printer<'_> {
     }
 
     fn in_list(&mut self, operand: &Expr, list: &[Expr], is_negated: bool, at: usize) -> SqlResult<()> {
-        let extension = self.extension(operand, "=", at);
+        let extension = self.extension(operand, "=", at)?;
         let symbol = if is_negated { "<>" } else { "=" };
         if let [only] = list {
             return self.infix(operand, symbol, extension, only);

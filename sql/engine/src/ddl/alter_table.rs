@@ -11,7 +11,7 @@ use super::{
     column_types::{TypeChange, set_types},
     columns::{add_column, column_default, duplicate_column},
     constraints::{add_constraints, validate_constraint},
-    dependencies::Object,
+    dependencies::{Object, calls_for_rows},
     drop::drop_objects,
     identities::{add_identity, alter_identity, drop_identity},
     names::{ConstraintPlace, find_constraint, require_constraint},
@@ -43,6 +43,10 @@ pub(super) fn alter_table(
         Some(_) => return Err(wrong_kind(name, kind).into()),
     };
     let table = change.table(oid)?;
+    if !matches!(actions, [AlterTableAction::RenameColumn { .. } | AlterTableAction::RenameConstraint { .. }])
+    {
+        change.executor.require_no_deferred_checks(&table, "ALTER TABLE")?;
+    }
     actions
         .iter()
         .try_for_each(|action| check_partition_rules(&change.schema, &table, action, name.is_only))?;
@@ -141,6 +145,17 @@ fn check_partition_rules(
     Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message))
 }
 
+fn drop_column(change: &mut Change<'_, '_>, oid: u32, position: usize, cascade: bool) -> RunResult<()> {
+    // Such a view needs all columns here. `CASCADE` must not drop one that PostgreSQL would keep.
+    let schema = &change.schema;
+    if cascade && let Some(view) = schema.views_with(|query| calls_for_rows(schema, query, oid)).next() {
+        let what =
+            format!("CASCADE to the view \"{}\", which gets the table's rows from a function,", view.name);
+        return Err(SqlError::unsupported(what).with_hint("Drop the view first.").into());
+    }
+    drop_objects(change, &[Object::Column(oid, position)], cascade)
+}
+
 /// Drops things first, then changes types, adds columns, sets their properties, and adds constraints. So one
 /// statement can replace a constraint or a default in whatever order it lists the actions.
 pub(super) fn apply_actions(
@@ -164,7 +179,7 @@ pub(super) fn apply_actions(
             }
             AlterTableAction::DropColumn { name, if_exists, cascade } => {
                 match change.table(oid)?.column(name) {
-                    Ok(position) => drop_objects(change, &[Object::Column(oid, position)], *cascade)?,
+                    Ok(position) => drop_column(change, oid, position, *cascade)?,
                     Err(error) => change.skip_or_fail(*if_exists, error)?,
                 }
             }

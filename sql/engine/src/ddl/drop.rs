@@ -166,6 +166,9 @@ pub(super) fn drop_objects(change: &mut Change<'_, '_>, targets: &[Object], casc
         {
             change.executor.claim_for_drop(oid, matches!(object, Object::Table(_)))?;
         }
+        if let Object::Table(oid) = *object {
+            change.executor.require_no_deferred_checks(&*change.table(oid)?, "DROP TABLE")?;
+        }
         match *object {
             Object::Collation(oid) => {
                 let found = change.schema.collations().find(|(.., own)| own.oid() == oid);

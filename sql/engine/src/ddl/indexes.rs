@@ -29,6 +29,7 @@ pub(super) fn create_index(change: &mut Change<'_, '_>, create: &CreateIndex) ->
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).into());
     };
     let table = change.table(oid)?;
+    change.executor.require_no_deferred_checks(&table, "CREATE INDEX")?;
     let parts = index_parts(change, &table, &create.columns, &create.included, create.predicate.as_deref())?;
     let name = create.name.clone().unwrap_or_else(|| {
         name_after_columns(change, &table, &create.columns, &create.included, NamedObject::Index)

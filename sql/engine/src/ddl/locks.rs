@@ -60,10 +60,31 @@ pub(super) fn lock_changes(change: &mut Change<'_, '_>, changed: &[u32]) -> RunR
     if old.database != change.schema.database {
         change.executor.lock(database_key(&old.database.name), LockMode::Update);
     }
+    if change.mode == LockMode::AccessExclusive {
+        let is_visible = |oid: &&u32| {
+            let after = change.schema.tables.get(oid);
+            old.tables.get(oid).is_some_and(|before| after.is_none_or(|after| readers_notice(before, after)))
+        };
+        is_changed.keys().filter(is_visible).try_for_each(|oid| change.executor.lock_out_readers(*oid))?;
+    }
     for (oid, is_changed) in is_changed {
         change.executor.lock_definition(oid, is_changed.then_some(change.mode))?;
     }
     claims.into_iter().try_for_each(|key| change.executor.claim(key))
+}
+
+/// Returns whether a query could get another answer from the changed table. PostgreSQL keeps readers out of all such changes.
+/// Others, such as a new constraint, must not wait for readers, because PostgreSQL lets some of them run beside an open query.
+fn readers_notice(before: &Table, after: &Table) -> bool {
+    fn columns(table: &Table) -> impl Iterator<Item = impl PartialEq> {
+        table
+            .live_columns()
+            .map(|(position, own)| (position, &own.name, own.sql_type, own.modifier, &own.collation))
+    }
+    (before.namespace, &before.name, before.storage) != (after.namespace, &after.name, after.storage)
+        || (&before.query, &before.row_security) != (&after.query, &after.row_security)
+        || before.partition_of.is_some() != after.partition_of.is_some()
+        || !columns(before).eq(columns(after))
 }
 
 /// Returns the names that a definition takes, each with its namespace.

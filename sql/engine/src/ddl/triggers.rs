@@ -299,12 +299,9 @@ pub(super) fn set_firing(
     firing: char,
 ) -> SqlResult<()> {
     // A row could otherwise get another key, and so escape its check.
-    if matches!(choice, TriggerChoice::All) && firing == 'D' && change.executor.has_deferred_checks(oid) {
-        let message = format!(
-            "cannot ALTER TABLE \"{}\" because it has pending trigger events",
-            change.table(oid)?.name
-        );
-        return Err(SqlError::new(SqlState::OBJECT_IN_USE, message));
+    let table = change.table(oid)?;
+    if matches!(choice, TriggerChoice::All) && firing == 'D' && change.executor.has_deferred_checks(&table) {
+        return Err(crate::executor::pending_checks(&table, "ALTER TABLE"));
     }
     let has_references =
         !change.table(oid)?.foreign_keys.is_empty() || change.schema.references_to(oid).next().is_some();

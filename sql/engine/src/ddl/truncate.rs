@@ -52,6 +52,9 @@ pub(super) fn truncate(
         }
     }
     let oids = Vec::from_iter(tables.iter().copied());
+    for oid in &oids {
+        change.executor.require_no_deferred_checks(&*change.table(*oid)?, "TRUNCATE")?;
+    }
     change.executor.fire_truncate(&oids, TriggerTiming::Before)?;
     for oid in &tables {
         if !change.table(*oid)?.watchers.is_empty() {

@@ -51,9 +51,12 @@ impl Executor<'_> {
                 .written_value(&record_key)
                 .map(|stored| StoredRow::decode(schema, records, Default::default(), stored));
             let has_earlier = earlier.is_some();
+            let mut is_replaced = false;
             if let Some(earlier) = earlier {
                 let mut earlier = earlier?.values;
                 let flags = earlier[WRITTEN].as_array().unwrap_or_default();
+                let was_deleted = earlier[NEW_VALUES].is_null() || flags.len() == written.len() + 2;
+                is_replaced = was_deleted && new.is_some();
                 written
                     .iter_mut()
                     .zip(flags)
@@ -61,18 +64,24 @@ impl Executor<'_> {
                 row[OLD_VALUES] = earlier.swap_remove(OLD_VALUES);
             }
             let is_rewritten = !row[NEW_VALUES].is_null() && written[columns.1..].contains(&true);
-            row.push(Datum::array(written.into_iter().map(Datum::Bool).collect()));
-            let excluding_options: &[_] = match (row[OLD_VALUES].is_null(), row[NEW_VALUES].is_null()) {
-                (true, _) => &["exclude_insert"],
-                (_, true) if self.state.rights.is_node() => &["exclude_delete", "exclude_ttl_deletes"],
-                (_, true) => &["exclude_delete"],
-                _ => &["exclude_update"],
+            let is_excluded = |option: &str| stream.option(option) == Some("true");
+            let shows_deletion = !is_excluded("exclude_delete")
+                && !(self.state.rights.is_node() && is_excluded("exclude_ttl_deletes"));
+            let is_shown = match (row[OLD_VALUES].is_null(), row[NEW_VALUES].is_null()) {
+                _ if is_replaced => shows_deletion || !is_excluded("exclude_insert"),
+                (true, _) => !is_excluded("exclude_insert"),
+                (_, true) => shows_deletion,
+                _ => !is_excluded("exclude_update"),
             };
+            if is_replaced {
+                written.extend([shows_deletion, !is_excluded("exclude_insert")]);
+            }
+            row.push(Datum::array(written.into_iter().map(Datum::Bool).collect()));
             // A later change of the row still needs the old values of an excluded record.
-            if excluding_options.iter().any(|name| stream.option(name) == Some("true")) {
+            if !is_shown {
                 row[TABLE_NAME] = Datum::Null;
             }
-            if row[OLD_VALUES] != row[NEW_VALUES] || is_rewritten {
+            if row[OLD_VALUES] != row[NEW_VALUES] || is_rewritten || is_replaced {
                 self.note_commit_timestamps(records, &record_key, &row)?;
                 self.write(record_key, Some(encode(&row)?))?;
             } else if has_earlier {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kv::LockMode;
 use sql_syntax::ast::TriggerEvent;
-use sql_types::Datum;
+use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use super::{Executor, ReadCheck, triggers::TriggerCall};
 use crate::{
@@ -72,6 +72,11 @@ impl DeferredCheck {
         positions.iter().zip(&self.values).for_each(|(position, value)| row[*position] = value.clone());
         row
     }
+}
+
+pub(crate) fn pending_checks(table: &Table, command: &str) -> SqlError {
+    let message = format!("cannot {command} \"{}\" because it has pending trigger events", table.name);
+    SqlError::new(SqlState::OBJECT_IN_USE, message)
 }
 
 impl Executor<'_> {
@@ -167,10 +172,28 @@ impl Executor<'_> {
         Ok(has_more)
     }
 
-    /// Returns whether a constraint of this table has checks that wait for the commit.
-    pub(crate) fn has_deferred_checks(&self, table: u32) -> bool {
+    /// Returns whether a changed row of this table has a check that waits for the commit.
+    pub(crate) fn has_deferred_checks(&self, table: &Table) -> bool {
+        let is_of_table = |check: &DeferredCheck| match check.cause {
+            DeferredCause::Removal => {
+                self.state.schema.references_to(table.oid).any(|(_, key)| key.oid == check.constraint)
+            }
+            _ => check.table == table.oid,
+        };
         let earlier = self.attempts.earlier_checks.upgrade().unwrap_or_default();
-        earlier.iter().chain(&self.effects.borrow().deferred_checks).any(|check| check.table == table)
+        earlier.iter().chain(&self.effects.borrow().deferred_checks).any(is_of_table)
+    }
+
+    /// Refuses `command` where PostgreSQL certainly has deferred checks for a table. Elsewhere, they still run at the commit.
+    pub(crate) fn require_no_deferred_checks(&self, table: &Table, command: &str) -> SqlResult<()> {
+        // PostgreSQL defers the check of an exclusion constraint only for a row that conflicts.
+        let is_certain =
+            !self.state.constraint_modes.has_run_checks && !table.indexes.iter().any(Index::is_exclusion);
+        if is_certain && self.has_deferred_checks(table) {
+            Err(pending_checks(table, command))
+        } else {
+            Ok(())
+        }
     }
 
     /// Runs the checks that wait only for the end of their statement. The `earlier` ones belong to other statements.

@@ -127,6 +127,17 @@ impl Executor<'_> {
         Ok(self.check(ReadCheck::Range(from, to))?)
     }
 
+    /// Waits for the open transactions that have read a table, and makes new ones wait.
+    pub(crate) fn lock_out_readers(&self, oid: u32) -> RunResult<()> {
+        assert!(!is_temporary(oid), "no other session reads a temporary table");
+        let key = users_key(self.state.schema.database.oid, Users::Readers(oid));
+        self.lock(key.clone(), LockMode::AccessExclusive);
+
+        // A reader that has waited finds this change below its lock, and so takes a new snapshot.
+        let id = self.transaction().id().to_be_bytes();
+        self.write([&key[..], &id].concat(), None)
+    }
+
     /// Lets the session lock a definition if this run fails. An open transaction may be removing the cause.
     pub(crate) fn lock_after_failure(&self, oid: u32, mode: LockMode) {
         self.effects.borrow_mut().failure_locks.insert(self.definition_key(oid), mode);

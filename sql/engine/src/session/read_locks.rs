@@ -1,6 +1,6 @@
-//! Makes readers and `LOCK TABLE … IN ACCESS EXCLUSIVE MODE` wait for each other.
+//! Makes readers wait for `LOCK TABLE … IN ACCESS EXCLUSIVE MODE` and for schema changes that they could notice, and these for readers.
 //!
-//! The lock of a table's readers has a key of its own, so that schema changes need not wait for long queries.
+//! The lock of a table's readers has a key of its own, so that other schema changes need not wait for long queries.
 //! A query that is alone in its transaction can have no effect that an earlier one could not have. So nobody must wait for it,
 //! and it saves the message to the leader unless the table is marked as one that programs lock.
 

@@ -43,7 +43,8 @@ async fn deferred_checks_survive_a_rewrite_and_end_with_their_constraint() {
         ("ALTER TABLE c ALTER id TYPE text; DELETE FROM c", "COMMIT"),
         ("ALTER TABLE c DROP CONSTRAINT c_t_fkey", "COMMIT"),
     ] {
-        run(&mut a, &format!("BEGIN; INSERT INTO c VALUES ('1', 9); {change}")).await;
+        run(&mut a, "BEGIN; SET CONSTRAINTS ALL IMMEDIATE; SET CONSTRAINTS ALL DEFERRED").await;
+        run(&mut a, &format!("INSERT INTO c VALUES ('1', 9); {change}")).await;
         assert_eq!(ask(&mut a, "COMMIT").await, expected, "{change}");
     }
 }

@@ -17,6 +17,37 @@ async fn lock_table_waits_for_a_transaction_that_has_read_the_table() {
 }
 
 #[tokio::test]
+async fn a_schema_change_waits_for_readers_only_if_they_could_notice_it() {
+    for (change, tag) in [
+        ("ALTER TABLE t ADD m int", "ALTER TABLE"),
+        ("ALTER TABLE t RENAME TO u", "ALTER TABLE"),
+        ("ALTER TABLE t ENABLE ROW LEVEL SECURITY", "ALTER TABLE"),
+        ("CREATE OR REPLACE VIEW v AS SELECT 1 AS id", "CREATE VIEW"),
+        ("TRUNCATE t", "TRUNCATE TABLE"),
+        ("DROP TABLE t CASCADE", "DROP TABLE"),
+    ] {
+        let (_engine, mut reader, mut changer) = two_sessions().await;
+        run(&mut changer, "CREATE VIEW v AS SELECT id FROM t").await;
+        run(&mut reader, "BEGIN; SELECT FROM v").await;
+        run(
+            &mut changer,
+            "CREATE INDEX ON t (n); ALTER TABLE t ADD CHECK (n > 0); COMMENT ON TABLE t IS 'a'",
+        )
+        .await;
+        assert_eq!(after_waiting(&mut changer, change, &mut reader, "SELECT FROM v; COMMIT").await, tag);
+    }
+}
+
+#[tokio::test]
+async fn a_reader_in_a_block_waits_for_a_schema_change_and_then_sees_it() {
+    let (_engine, mut reader, mut changer) = two_sessions().await;
+    run(&mut changer, "BEGIN; TRUNCATE t; INSERT INTO t VALUES (7, 70)").await;
+    assert_eq!(ask(&mut reader, "SELECT count(*) FROM t").await, "2");
+    run(&mut reader, "BEGIN").await;
+    assert_eq!(after_waiting(&mut reader, "SELECT n FROM t", &mut changer, "COMMIT").await, "70");
+}
+
+#[tokio::test]
 async fn a_transaction_for_which_lock_table_waits_can_still_read_and_write() {
     for (first, then) in [
         ("SELECT FROM t", "UPDATE t SET n = 5"),

@@ -182,3 +182,105 @@ SELECT enum_range(NULL::fresh)::text;
 > {a,b}
 COMMIT;
 > COMMIT
+
+-- A table whose rows have deferred checks cannot be changed.
+CREATE TABLE owing_parent (id int PRIMARY KEY);
+> CREATE TABLE
+CREATE TABLE owing (id int, parent int REFERENCES owing_parent INITIALLY DEFERRED);
+> CREATE TABLE
+INSERT INTO owing_parent VALUES (1);
+> INSERT 0 1
+BEGIN;
+> BEGIN
+INSERT INTO owing VALUES (1, 9);
+> INSERT 0 1
+ALTER TABLE owing RENAME id TO number;
+> ALTER TABLE
+ALTER TABLE owing_parent ADD note text;
+> ALTER TABLE
+SAVEPOINT s;
+> SAVEPOINT
+ALTER TABLE owing DROP CONSTRAINT owing_parent_fkey;
+> ERROR 55006
+ROLLBACK TO s;
+> ROLLBACK
+TRUNCATE owing;
+> ERROR 55006
+ROLLBACK TO s;
+> ROLLBACK
+DROP TABLE owing;
+> ERROR 55006
+ROLLBACK TO s;
+> ROLLBACK
+CREATE INDEX ON owing (parent);
+> ERROR 55006
+ROLLBACK TO s;
+> ROLLBACK
+INSERT INTO owing_parent VALUES (9);
+> INSERT 0 1
+SET CONSTRAINTS ALL IMMEDIATE;
+> SET CONSTRAINTS
+ALTER TABLE owing ADD note text;
+> ALTER TABLE
+COMMIT;
+> COMMIT
+BEGIN;
+> BEGIN
+DELETE FROM owing_parent WHERE id = 9;
+> DELETE 1
+ALTER TABLE owing DROP note;
+> ALTER TABLE
+ALTER TABLE owing_parent DROP note;
+> ERROR 55006
+ROLLBACK;
+> ROLLBACK
+CREATE TABLE tuned (a int) WITH (fillfactor = 50, fillfactor = 60);
+> ERROR 22023
+
+-- A role that a policy names cannot be dropped.
+BEGIN;
+> BEGIN
+CREATE ROLE named_by_policy;
+> CREATE ROLE
+CREATE POLICY narrow ON owing AS RESTRICTIVE TO named_by_policy USING (false);
+> CREATE POLICY
+DROP ROLE named_by_policy;
+> ERROR 2BP01
+ROLLBACK;
+> ROLLBACK
+
+-- Holdfast refuses where its answer would be another one: PostgreSQL keeps the view, and compares as text.
+CREATE FUNCTION all_owing() RETURNS SETOF owing LANGUAGE sql AS 'SELECT * FROM owing';
+> CREATE FUNCTION
+CREATE VIEW owing_numbers AS SELECT number FROM all_owing();
+> CREATE VIEW
+ALTER TABLE owing DROP note CASCADE;
+> ALTER TABLE
+~ ERROR 0A000
+CREATE EXTENSION IF NOT EXISTS citext;
+> CREATE EXTENSION
+SELECT 'a'::citext OPERATOR(pg_catalog.=) 'A';
+> [?column? bool]
+> f
+~ ERROR 0A000
+SELECT 'a'::citext OPERATOR(pg_catalog.=) ANY (ARRAY['A'::citext]);
+> [?column? bool]
+> f
+~ ERROR 0A000
+SELECT 'a'::citext OPERATOR(public.=) 'A' AS own, ('a'::citext = 'A') OPERATOR(pg_catalog.=) true AS outer_one;
+> [own bool, outer_one bool]
+> t|t
+CREATE VIEW catalog_operator AS SELECT 2 * (id OPERATOR(pg_catalog.+) 1) AS next FROM owing_parent;
+> CREATE VIEW
+SELECT * FROM catalog_operator;
+> [next int4]
+> 20
+> 4
+
+-- A dump could not name the operators of these, so PostgreSQL would restore them as comparisons of text.
+CREATE TABLE caseless (a citext CHECK (a NOT BETWEEN 'a' AND 'c'));
+> CREATE TABLE
+~ ERROR 0A000
+CREATE TABLE caseless_pair (a citext, b int, CHECK ((a, b) <> ('a', 1)));
+> CREATE TABLE
+~ ERROR 0A000

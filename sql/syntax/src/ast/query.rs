@@ -62,6 +62,8 @@ pub enum ExprKind {
     And(Vec<Expr>),
     Or(Vec<Expr>),
     Not(Box<Expr>),
+    /// An operation whose symbol is written as `OPERATOR(pg_catalog.symbol)`, which rules out the operators of extensions.
+    BuiltIn(Box<Expr>),
     Is {
         operand: Box<Expr>,
         test: IsTest,

@@ -189,7 +189,7 @@ impl Parser<'_> {
         Ok(Expr { kind: ExprKind::Operator { symbol, left: None, right: Box::new(right) }, position })
     }
 
-    /// Parses an operator's symbol, alone or as `OPERATOR(schema.symbol)`. Users cannot define operators, so the schema has no effect.
+    /// Parses an operator's symbol, alone or as `OPERATOR(schema.symbol)`, and returns it without the schema.
     pub(super) fn parse_symbol(&mut self) -> SqlResult<String> {
         let is_enclosed = self.eat_clause("operator", "(")?;
         if is_enclosed && self.is_name_at(0) {
@@ -264,11 +264,18 @@ impl Parser<'_> {
     }
 
     fn parse_binary(&mut self, left: Expr, precedence: Precedence, place: Place) -> SqlResult<ExprKind> {
+        let (position, is_built_in) =
+            (self.position(), self.peek() == "operator" && self.peek_at(2) == "pg_catalog");
         let symbol = self.parse_symbol()?;
-        if place != Place::BeforeKeyword && self.is_at_quantifier() {
-            return self.parse_quantified(left, symbol);
+        let kind = if place != Place::BeforeKeyword && self.is_at_quantifier() {
+            self.parse_quantified(left, symbol)?
+        } else {
+            build_binary(symbol, left, self.parse_right(precedence, place)?)
+        };
+        if !is_built_in {
+            return Ok(kind);
         }
-        self.parse_right(precedence, place).map(|right| build_binary(symbol, left, right))
+        self.push_down(1).map(|()| ExprKind::BuiltIn(Box::new(Expr { kind, position })))
     }
 
     fn is_at_quantifier(&self) -> bool {

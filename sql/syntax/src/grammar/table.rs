@@ -164,10 +164,15 @@ impl Parser<'_> {
     }
 
     pub(super) fn parse_tuning_parameters(&mut self) -> SqlResult<()> {
+        let mut names = std::collections::BTreeSet::new();
         let parameters = self.parse_enclosed_list(|parser| {
             let position = parser.position();
             let first = parser.parse_label()?;
             let name = parser.parse_dotted_after(first)?.join(".");
+            if !names.insert(name.clone()) {
+                let message = format!("parameter \"{name}\" specified more than once");
+                return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).at(position));
+            }
             let value = if parser.eat("=") { parser.parse_option_value()? } else { String::new() };
             let is_without_oids = name == "oids" && matches!(value.as_str(), "false" | "off" | "0");
             let bounds = BOUNDED_PARAMETERS.iter().find(|(own, _)| *own == name).map(|(_, bounds)| bounds);

@@ -216,6 +216,22 @@ def a_stream_has_only_committed_states_and_all_written_columns():
     )
 
 
+def a_replaced_row_is_deleted_and_inserted():
+    database = new_database(
+        "replaced",
+        "CREATE TABLE items (id bigint PRIMARY KEY, a bigint)",
+        "CREATE CHANGE STREAM whole FOR items",
+        "CREATE CHANGE STREAM arrivals FOR items WITH (exclude_delete = true)",
+    )
+    mutate(database, ("insert", "items", ["id", "a"], [[1, 1]]))
+    at = mutate(database, ("replace", "items", ["id", "a"], [[1, 2]]), ("update", "items", ["id", "a"], [[1, 3]]))
+    deletion = ("DELETE", [{"keys": {"id": "1"}, "new_values": {}, "old_values": {"a": "1"}}])
+    insertion = ("INSERT", [{"keys": {"id": "1"}, "new_values": {"a": "3"}, "old_values": {}}])
+    for stream, expected in ("whole", [deletion, insertion]), ("arrivals", [insertion]):
+        records = [record.get("data_change_record") for record in change_records(database, stream, at, at)]
+        expect([(change["mod_type"], change["mods"]) for change in records if change], expected)
+
+
 def partitions_shrink_until_their_cascades_fit_into_a_commit():
     database = new_database(
         "cascades",
@@ -253,5 +269,6 @@ if __name__ == "__main__":
     a_stream_has_the_changes_of_psql_and_of_expiry()
     a_new_stream_watches_a_table_that_is_created_at_the_same_time()
     a_stream_has_only_committed_states_and_all_written_columns()
+    a_replaced_row_is_deleted_and_inserted()
     partitions_shrink_until_their_cascades_fit_into_a_commit()
     say("done")

@@ -64,7 +64,7 @@ fn captured(row: &ChangedRow, place: usize) -> [bool; 2] {
 }
 
 impl Record {
-    /// Groups the rows that one transaction has changed.
+    /// Groups the rows that one transaction has changed. `DELETE` sorts before `INSERT`, as a replaced row needs.
     pub(super) fn of_transaction(rows: Vec<ChangedRow>) -> Vec<Record> {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
         for row in rows {
