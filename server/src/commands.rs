@@ -64,7 +64,7 @@ use crate::{
     start::{self, args::StartArgs},
 };
 
-/// A distributed store for clients of Cassandra, ZooKeeper, etcd, Kafka and PostgreSQL.
+/// A distributed store for clients of Cassandra, ZooKeeper, etcd, Kafka, PostgreSQL, Spanner, S3, GCS and HDFS.
 #[derive(Debug, Parser)]
 #[command(name = "holdfast", version, arg_required_else_help = true)]
 pub(crate) struct Cli {
