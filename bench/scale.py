@@ -1,10 +1,10 @@
 """Measures what a write and an idle node cost in clusters of up to 24 real nodes.
 
-    python3 -B bench/scale.py nodes BINARY [SIZE...] > FOLDER/real.tsv  about five minutes
+    python3 -B bench/scale.py nodes BINARY [SIZE...] > target/real.tsv  about five minutes
     python3 -B bench/scale.py compare BINARY EARLIER_BINARY             CPU time on one node and on three
-    python3 -B bench/scale.py plot FOLDER > docs/images/scale.svg       also needs FOLDER/simulated.tsv
+    python3 -B bench/scale.py plot target > docs/images/scale.svg       also needs target/simulated.tsv
 
-It needs `psql` and `pgbench`. `docs/scale.md` has the command for the simulator."""
+It needs `psql` and `pgbench`. `docs/performance.md` has the command for the simulator."""
 
 import csv
 import http.client

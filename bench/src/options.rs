@@ -44,7 +44,7 @@ pub enum Suite {
     S3,
     /// Many objects on a small cache, beside ZooKeeper. Runs only if named.
     S3Names,
-    /// The rows of the README's table. Runs only if named.
+    /// The first table of `docs/performance.md`. Runs only if named.
     Overview,
 }
 
@@ -187,9 +187,8 @@ pub struct Options {
     /// Share of all processors that servers and client may use together in the suites `cql`, `cql-features`,
     /// `cql-three`, `etcd`, `zookeeper` and `zookeeper-three`, in percent.
     pub share: u64,
-    /// Name under which the results are stored in `bench/results/`. The results are then also written to
-    /// `bench/results/README.md`.
-    pub record: Option<String>,
+    /// True if the suite `overview` writes its figures into `docs/performance.md` and the READMEs.
+    pub record: bool,
     /// True if the binaries are built first.
     pub build: bool,
 }
@@ -215,7 +214,7 @@ usage: cargo xtask bench [start] [wal] [cql] [zookeeper]   (all of these if none
   --share N         percent of the processors for servers and client together, in the suites cql, cql-features,
                     cql-three, etcd, zookeeper and zookeeper-three (90; bench/src/cpu_share.rs explains why)
   --pin             pin servers to core 0 and the client to core 1
-  --record NAME     store the results in bench/results/DATE-NAME and in bench/results/README.md
+  --record          write the figures of the suite overview into docs/performance.md and the READMEs
   --no-build        use the existing binaries, as target/release/bench-run does without cargo";
 
 impl Options {
@@ -234,7 +233,7 @@ impl Options {
             first_warm_up_seconds: 10,
             pin: false,
             share: 90,
-            record: None,
+            record: false,
             build: true,
         };
         let mut arguments = arguments.into_iter();
@@ -259,13 +258,16 @@ impl Options {
                 }
                 "--share" => options.share = value()?.parse::<u64>()?.clamp(10, 100),
                 "--pin" => options.pin = true,
-                "--record" => options.record = Some(file_name(value()?)?),
+                "--record" => options.record = true,
                 "--no-build" => options.build = false,
                 name => options.suites.push(suite(name)?),
             }
         }
         if options.suites.is_empty() {
             options.suites = Suite::ALL.into_iter().filter(|suite| !suite.is_special()).collect();
+        }
+        if options.record && !options.suites.contains(&Suite::Overview) {
+            return Err("--record needs the suite overview".into());
         }
         Ok(options)
     }
@@ -295,15 +297,6 @@ fn suite(name: &str) -> BenchResult<Suite> {
     suite.ok_or_else(|| format!("unknown suite or option {name:?}").into())
 }
 
-fn file_name(name: String) -> BenchResult<String> {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-    if !name.is_empty() && name.bytes().all(plain) {
-        Ok(name)
-    } else {
-        Err(format!("--record {name:?}: a name may contain only letters, digits and hyphens").into())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
@@ -324,21 +317,18 @@ mod tests {
 
     #[test]
     fn named_suites_and_options_are_used() {
-        let options = parse(
-            "cql --servers cassandra-batch,zookeeper --seconds 4 --record first-light --pin --share 100",
-        )
-        .unwrap();
+        let options = parse("cql --servers cassandra-batch,zookeeper --seconds 4 --pin --share 100").unwrap();
         assert_eq!(options.suites, [Suite::Cql]);
         assert_eq!(options.servers_of(Suite::Cql), [ServerKind::CassandraBatch]);
         assert_eq!((options.seconds, options.rounds_of(Suite::Cql), options.pin), (4, 3, true));
-        assert_eq!((options.share, options.record.as_deref()), (100, Some("first-light")));
+        assert_eq!((options.share, options.record), (100, false));
+        assert!(parse("overview --record").unwrap().record);
         assert_eq!(options.outage_seconds, 4);
     }
 
     #[test]
     fn unknown_names_and_invalid_values_are_rejected() {
-        for line in ["redis", "--servers redis", "--seconds", "--seconds x", "--rows many", "--record ../up"]
-        {
+        for line in ["redis", "--servers redis", "--seconds", "--seconds x", "--rows many", "cql --record"] {
             assert!(parse(line).is_err(), "{line}");
         }
     }

@@ -1,4 +1,4 @@
-//! The suite `overview`: measures the rows of the README's table, and writes that table and its plot.
+//! The suite `overview`: measures the first table of `docs/performance.md`. `--record` writes that table and its plot.
 //!
 //! Each row has rounds as fast as the server answers, and one run at a fixed rate for the 99th percentile.
 
@@ -30,9 +30,6 @@ use crate::{
 const COLD_ROWS: u64 = 2_100_000;
 /// The scale of `pgbench` with that size.
 const COLD_SCALE: u32 = 150;
-
-/// The pages with the table. They have the same rows, and the first one has the labels of this file.
-const PAGES: [&str; 2] = ["README.md", "README.zh-CN.md"];
 
 /// A row of the table.
 #[derive(Clone, Copy)]
@@ -114,10 +111,11 @@ pub async fn run(options: &Options) -> BenchResult<(Value, String, Vec<&'static 
         Row::new("HDFS: create or rename a file", ServerKind::Hdfs, Create, 16, 0),
     ])
     .await;
-    if options.record.is_some() {
-        publish(&all.figures)?;
+    let measured = table::format(&all.figures);
+    if options.record {
+        publish(all.figures)?;
     }
-    Ok((all.raw.into(), table::format(&all.figures), all.failed))
+    Ok((all.raw.into(), measured, all.failed))
 }
 
 impl Overview<'_> {
@@ -151,17 +149,27 @@ impl Overview<'_> {
     }
 }
 
-/// Writes the measured rows into the READMEs, and draws the plot again. The other rows keep their figures.
-fn publish(figures: &[Figures]) -> BenchResult<()> {
-    let mut english = None;
-    for path in PAGES.map(|page| paths::root().join(page)) {
-        let page = replace_section(&fs::read_to_string(&path)?, "overview", |old| {
-            let new = table::refill(old, english.as_deref().unwrap_or(old), figures)?;
-            english.get_or_insert_with(|| new.clone());
-            Ok(new)
-        })?;
-        fs::write(&path, page)?;
-    }
-    let picture = plot::svg(&table::ratios(&english.unwrap_or_default()));
-    Ok(fs::write(paths::root().join("docs/images/cpu.svg"), picture)?)
+/// Writes the measured rows into the pages, and draws the plot again. The other rows keep their figures.
+///
+/// The READMEs repeat only some rows. Both have the same ones, and the English one has the labels of this file.
+fn publish(mut figures: Vec<Figures>) -> BenchResult<()> {
+    let whole = rewrite_table("docs/performance.md", |old| table::refill(old, old, &figures))?;
+    let english = rewrite_table("README.md", |old| {
+        figures.retain(|row| row.is_in(old));
+        table::refill(old, old, &figures)
+    })?;
+    rewrite_table("README.zh-CN.md", |old| table::refill(old, &english, &figures))?;
+    Ok(fs::write(paths::root().join("docs/images/cpu.svg"), plot::svg(&table::ratios(&whole)))?)
+}
+
+/// Replaces the table of `page` by what `rewrite` makes of it. Returns the new table.
+fn rewrite_table(page: &str, rewrite: impl FnOnce(&str) -> BenchResult<String>) -> BenchResult<String> {
+    let path = paths::root().join(page);
+    let mut new = String::new();
+    let text = replace_section(&fs::read_to_string(&path)?, "overview", |old| {
+        new = rewrite(old)?;
+        Ok(new.clone())
+    })?;
+    fs::write(path, text)?;
+    Ok(new)
 }

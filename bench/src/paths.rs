@@ -1,4 +1,4 @@
-//! Paths of the benchmarks: peers, data and logs under `target/`, recorded results under `bench/`.
+//! Paths of the benchmarks: peers, data and logs are under `target/`.
 
 use std::{
     fs, io,

@@ -218,32 +218,15 @@ fn caption(circumstances: &Value) -> String {
     )
 }
 
-/// Prints `table` and stores it with the raw results under `target/`. With the option `--record`, the results go to
-/// `bench/results/` instead, and the table is also written to `bench/results/README.md`.
-pub fn keep(
-    suite: Suite,
-    options: &Options,
-    circumstances: &Value,
-    raw: Value,
-    table: &str,
-) -> BenchResult<()> {
+/// Prints `table` and stores it with the raw results in `target/bench/results/`.
+pub fn keep(suite: Suite, circumstances: &Value, raw: Value, table: &str) -> BenchResult<()> {
     let text = caption(circumstances) + table;
     println!("\n## {}\n\n{text}", suite.name());
-    let folder = match &options.record {
-        Some(name) => {
-            paths::root().join(format!("bench/results/{}-{name}", first_line("date", &["-u", "+%F"])))
-        }
-        None => paths::root().join("target/bench/results"),
-    };
+    let folder = paths::root().join("target/bench/results");
     fs::create_dir_all(&folder)?;
     let whole = json!({ "suite": suite.name(), "circumstances": circumstances, "results": raw });
     fs::write(folder.join(format!("{}.json", suite.name())), serde_json::to_string_pretty(&whole)? + "\n")?;
-    fs::write(folder.join(format!("{}.md", suite.name())), &text)?;
-    if options.record.is_some() {
-        let readme = paths::root().join("bench/results/README.md");
-        let page = replace_section(&fs::read_to_string(&readme)?, suite.name(), |_| Ok(text))?;
-        fs::write(readme, page)?;
-    }
+    fs::write(folder.join(format!("{}.md", suite.name())), text)?;
     Ok(())
 }
 

@@ -97,7 +97,7 @@ async fn run_start(options: &Options) -> BenchResult<()> {
     let circumstances = report::circumstances(Suite::Start, options);
     let starts = startup::run(&options.servers_of(Suite::Start)).await?;
     let raw = starts.iter().map(startup::Start::json).collect();
-    report::keep(Suite::Start, options, &circumstances, raw, &report::start_table(&starts))
+    report::keep(Suite::Start, &circumstances, raw, &report::start_table(&starts))
 }
 
 /// Runs the suite `wal`, a separate program that prints its results as JSON.
@@ -121,14 +121,14 @@ fn run_wal(options: &Options) -> BenchResult<()> {
         let name = row["name"].as_str().unwrap_or_default();
         table += &format!("| {name} | {rate:.0} | {batch:.1} | {ratio:.2} | {target} |\n");
     }
-    report::keep(Suite::Wal, options, &circumstances, result, &table)
+    report::keep(Suite::Wal, &circumstances, result, &table)
 }
 
 async fn run_rows(options: &Options) -> BenchResult<()> {
     let circumstances = report::circumstances(Suite::Rows, options);
     let result = many_rows::run(options.rows, Duration::from_secs(options.seconds)).await?;
     let table = many_rows::table(&result);
-    report::keep(Suite::Rows, options, &circumstances, result, &table)
+    report::keep(Suite::Rows, &circumstances, result, &table)
 }
 
 async fn run_sessions(options: &Options) -> BenchResult<()> {
@@ -137,63 +137,63 @@ async fn run_sessions(options: &Options) -> BenchResult<()> {
         if options.quick { sessions::SessionCounts::QUICK } else { sessions::SessionCounts::FULL };
     let result = sessions::run(&options.servers_of(Suite::Sessions), session_counts).await?;
     let table = sessions::table(&result);
-    report::keep(Suite::Sessions, options, &circumstances, result, &table)
+    report::keep(Suite::Sessions, &circumstances, result, &table)
 }
 
 async fn run_groups(options: &Options) -> BenchResult<()> {
     let circumstances = report::circumstances(Suite::Groups, options);
     let result = raft_groups::run(Duration::from_secs(options.seconds)).await?;
-    report::keep(Suite::Groups, options, &circumstances, result.clone(), &raft_groups::table(&result))
+    report::keep(Suite::Groups, &circumstances, result.clone(), &raft_groups::table(&result))
 }
 
 async fn run_znodes(options: &Options) -> BenchResult<()> {
     let circumstances = report::circumstances(Suite::Znodes, options);
     let result = znodes::run(if options.quick { znodes::QUICK } else { znodes::FULL }).await?;
-    report::keep(Suite::Znodes, options, &circumstances, result.clone(), &znodes::table(&result))
+    report::keep(Suite::Znodes, &circumstances, result.clone(), &znodes::table(&result))
 }
 
 async fn run_failover(options: &Options) -> BenchResult<()> {
     let circumstances = report::circumstances(Suite::Failover, options);
     let result = failover::run(options.rounds_of(Suite::Failover)).await?;
-    report::keep(Suite::Failover, options, &circumstances, result.clone(), &failover::table(&result))
+    report::keep(Suite::Failover, &circumstances, result.clone(), &failover::table(&result))
 }
 
 async fn run_cql_outage(options: &Options) -> BenchResult<()> {
     let circumstances = report::circumstances(Suite::CqlOutage, options);
     let result = cql_outage::run(options).await?;
-    report::keep(Suite::CqlOutage, options, &circumstances, result.clone(), &cql_outage::table(&result))
+    report::keep(Suite::CqlOutage, &circumstances, result.clone(), &cql_outage::table(&result))
 }
 
 async fn run_cql_moves(options: &Options) -> BenchResult<()> {
     let circumstances = report::circumstances(Suite::CqlMoves, options);
     let result = cql_moves::run(options.rows).await?;
-    report::keep(Suite::CqlMoves, options, &circumstances, result.clone(), &cql_moves::tables(&result))
+    report::keep(Suite::CqlMoves, &circumstances, result.clone(), &cql_moves::tables(&result))
 }
 
 async fn run_s3_names(options: &Options) -> BenchResult<()> {
     let circumstances = report::circumstances(Suite::S3Names, options);
     let result = s3_names::run(options.rows, Duration::from_secs(options.seconds)).await?;
     let table = s3_names::table(&result);
-    report::keep(Suite::S3Names, options, &circumstances, result, &table)
+    report::keep(Suite::S3Names, &circumstances, result, &table)
 }
 
 async fn run_etcd_keys(options: &Options) -> BenchResult<()> {
     let circumstances = report::circumstances(Suite::EtcdKeys, options);
     let keys = if options.quick { etcd_keys::QUICK } else { etcd_keys::FULL };
     let result = etcd_keys::run(&options.servers_of(Suite::EtcdKeys), keys).await?;
-    report::keep(Suite::EtcdKeys, options, &circumstances, result.clone(), &etcd_keys::table(&result))
+    report::keep(Suite::EtcdKeys, &circumstances, result.clone(), &etcd_keys::table(&result))
 }
 
 async fn run_kafka(options: &Options) -> BenchResult<()> {
     let circumstances = report::circumstances(Suite::Kafka, options);
     let result = kafka_produce::run(&options.servers_of(Suite::Kafka), options.quick).await?;
-    report::keep(Suite::Kafka, options, &circumstances, result.clone(), &kafka_produce::table(&result))
+    report::keep(Suite::Kafka, &circumstances, result.clone(), &kafka_produce::table(&result))
 }
 
 async fn run_overview(options: &Options) -> BenchResult<()> {
     let (circumstances, _share) = take_share(Suite::Overview, options);
     let (raw, table, failed) = Box::pin(overview::run(options)).await?;
-    report::keep(Suite::Overview, options, &circumstances, raw, &table)?;
+    report::keep(Suite::Overview, &circumstances, raw, &table)?;
     if failed.is_empty() { Ok(()) } else { Err(format!("these rows have failed: {failed:?}").into()) }
 }
 
@@ -214,5 +214,5 @@ async fn run_load<L: Load>(suite: Suite, options: &Options) -> BenchResult<()> {
     let loads = Vec::from_iter(kinds.iter().flat_map(|kind| L::CELLS.iter().map(|cell| (*kind, *cell))));
     let runs = alternation::take::<L>(suite, &loads, options).await?;
     let raw = runs.iter().map(bench::results::Measurement::json).collect();
-    report::keep(suite, options, &circumstances, raw, &report::load_tables::<L>(&runs, &kinds))
+    report::keep(suite, &circumstances, raw, &report::load_tables::<L>(&runs, &kinds))
 }

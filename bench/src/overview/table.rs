@@ -1,4 +1,4 @@
-//! Computes and formats the figures of the README's table.
+//! Computes and formats the figures of the overview's table.
 
 use crate::{
     BenchResult,
@@ -45,6 +45,11 @@ impl Figures {
         }
     }
 
+    /// Returns whether `table` has a row with this label.
+    pub(super) fn is_in(&self, table: &str) -> bool {
+        table.lines().any(|row| cell(row, 0) == self.label)
+    }
+
     /// Formats the line of the table.
     pub(super) fn row(&self) -> String {
         format!("| {} {}", self.label, self.cells())
@@ -80,7 +85,7 @@ pub(super) fn refill(table: &str, english: &str, all: &[Figures]) -> BenchResult
     for figures in all {
         let position = english.lines().position(|row| cell(row, 0) == figures.label);
         let line = position.and_then(|at| lines.get_mut(at));
-        let line = line.ok_or_else(|| format!("a README lacks the row {}", figures.label))?;
+        let line = line.ok_or_else(|| format!("a page lacks the row {}", figures.label))?;
         *line = format!("| {} {}", cell(line, 0), figures.cells());
     }
     Ok(lines.concat())
@@ -139,5 +144,6 @@ mod tests {
         assert_eq!(refilled, format!("| other |\n{row}"));
         assert_eq!(ratios(&refilled), [("own name", 0.3)]);
         assert!(refill("| other |\n", "| get |\n", &figures).is_err());
+        assert!(figures[0].is_in("| get |\n| put |\n") && !figures[0].is_in("| get |\n"));
     }
 }
