@@ -6,7 +6,7 @@ pub(crate) mod count;
 mod failures;
 pub(crate) mod job;
 mod long;
-pub(crate) mod long_runs;
+mod long_runs;
 pub(crate) mod programs;
 mod queue;
 mod ram_disk;

@@ -6,7 +6,6 @@ use super::sources::Sources;
 use crate::{
     run,
     test::{
-        long_runs,
         size::{LONG_PARTS, Size},
         times::{self, TestTimes},
     },
@@ -27,10 +26,12 @@ fn exceeded_budgets(times: &TestTimes) -> Vec<String> {
     Size::all().filter_map(exceeded).collect()
 }
 
-/// Checks that the table of the long runs has a row for each part.
+/// Checks that the page about tests has a row for each long part.
 pub(super) fn long_parts(sources: &Sources) -> Vec<String> {
-    let page = sources.file(long_runs::PAGE).map_or("", |file| &file.text);
-    LONG_PARTS.into_iter().filter_map(|part| long_runs::row(page, part).err()).collect()
+    let path = "docs/testing.md";
+    let page = sources.file(path).map_or("", |file| &file.text);
+    let missing = LONG_PARTS.into_iter().filter(|part| !page.contains(&format!("\n| `{}` | ", part.name)));
+    missing.map(|part| format!("{path}: no row for `{}`", part.name)).collect()
 }
 
 /// Checks that the tests use each crate of the server with the same features. Otherwise they would compile it again.
