@@ -6,7 +6,7 @@ use super::{count::TestCount, size::LongPart, times};
 use crate::run;
 
 /// The file with one line for each run. Its columns are the time, the part, the commit, the minutes and the result.
-const FILE: &str = "target/long-runs.tsv";
+const FILE: &str = "long-runs.tsv";
 
 /// A run of a long part.
 pub(crate) struct LongRun {
@@ -32,7 +32,7 @@ impl LongRun {
         let time = run::output(Command::new("date").args(["-u", "+%FT%TZ"]))?;
         let minutes = elapsed.as_secs().div_ceil(60);
         let line = format!("{}\t{}\t{}\t{minutes}\t{count}\n", time.trim(), self.part.name, self.commit);
-        let file = OpenOptions::new().create(true).append(true).open(root.join(FILE));
+        let file = OpenOptions::new().create(true).append(true).open(crate::target(root).join(FILE));
         file.and_then(|mut file| file.write_all(line.as_bytes())).map_err(|error| format!("{FILE}: {error}"))
     }
 }
