@@ -19,7 +19,7 @@ use core_types::{ColumnId, Error, ErrorKind, GroupId, KeyspaceId, NodeId, TableI
 use serde::{Deserialize, Serialize};
 use tokio::sync::{broadcast, watch};
 
-use crate::{AccessChange, AccessRules, Completion, Consistency, Permit, Ring};
+use crate::{AccessChange, AccessRules, Completion, Consistency, Feature, Permit, Ring, VersionRange};
 
 /// Raft group of the catalog. After a barrier of this group ([`crate::StateMachines::barrier`]), the catalog on this
 /// node contains every change that was acknowledged before.
@@ -421,9 +421,9 @@ impl Locality {
         Locality { region: region.to_owned(), zone: zone.to_owned(), machine: None }
     }
 
-    /// Returns the location as the catalog stores it at this cluster version. Nodes of release 0.1.0 know no machines.
+    /// Returns the location as the catalog stores it at this cluster version.
     fn in_version(&self, version: u32) -> Locality {
-        let machine = self.machine.clone().filter(|_| version >= VersionRange::AFTER_FIRST_RELEASE);
+        let machine = self.machine.clone().filter(|_| Feature::CatalogRules.is_in(version));
         Locality { machine, ..self.clone() }
     }
 }
@@ -457,35 +457,6 @@ impl NodeState {
             NodeState::Decommissioning => "leaving",
             NodeState::Removed => "gone",
         }
-    }
-}
-
-/// Range of cluster versions that a build supports. The cluster version ([`Cluster::version`]) rises when every node
-/// supports a higher one. Until then, the features of the higher version are not used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct VersionRange {
-    /// Lowest supported version.
-    pub min: u32,
-    /// Highest supported version.
-    pub max: u32,
-}
-
-impl VersionRange {
-    /// Versions that this build supports.
-    pub const BUILD: VersionRange = VersionRange { min: 3, max: 5 };
-
-    /// First cluster version without nodes of release 0.1.0. These cannot read a list of more than 64 learners, and
-    /// refuse the permission `Authorize` on objects, locks of intervals, and loads into several ranges. They know
-    /// neither ranges of objects nor machines.
-    pub const AFTER_FIRST_RELEASE: u32 = 4;
-
-    /// First cluster version without nodes of release 0.2.0. Such nodes cannot decode a heartbeat that reports how long
-    /// the sender's syncs take, and they do not store a [`NodeSecurity`].
-    pub const AFTER_SECOND_RELEASE: u32 = 5;
-
-    /// Returns whether a build with this range can join a cluster of this `version`.
-    pub fn supports(self, version: u32) -> bool {
-        (self.min..=self.max).contains(&version)
     }
 }
 
@@ -530,7 +501,7 @@ impl NodeDescriptor {
     /// Returns the descriptor as the catalog stores it at this cluster version. All replicas must store the same, and
     /// older nodes drop the fields that they do not know.
     pub fn in_version(self, version: u32) -> NodeDescriptor {
-        let security = self.security.filter(|_| version >= VersionRange::AFTER_SECOND_RELEASE);
+        let security = self.security.filter(|_| Feature::NodeSecurity.is_in(version));
         NodeDescriptor { locality: self.locality.in_version(version), security, ..self }
     }
 
@@ -728,6 +699,11 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// Returns whether all nodes know a feature.
+    pub fn has(&self, feature: Feature) -> bool {
+        feature.is_in(self.version)
+    }
+
     /// Returns the descriptor of this node.
     pub fn local_node(&self) -> Option<&NodeDescriptor> {
         self.nodes.iter().find(|node| node.id == self.local)

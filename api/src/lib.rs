@@ -31,6 +31,7 @@ mod replica_set;
 mod ring;
 mod state_machines;
 mod tables;
+mod versions;
 
 pub use access::{
     AccessChange, AccessRules, AclKey, NO_INHERIT, Permission, Permissions, ResourceName, Role,
@@ -42,7 +43,6 @@ pub use catalog::{
     DiskLevel, DroppedColumn, FULL_REPLICAS, GroupDescriptor, Index, Keyspace, LiveNode, Locality,
     MembershipChange, NewTable, NodeDescriptor, NodeSecurity, NodeState, PeerHandler, Placement,
     ReplicationFactors, Restoration, Schema, SchemaChange, SchemaEvent, Table, TableAlteration, UserType,
-    VersionRange,
 };
 pub use completion::{Completion, CompletionFuture, CompletionQueue, completion, future_of, on_completion};
 pub use core_types::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};
@@ -78,6 +78,7 @@ pub use tables::{
     BatchRequest, CasCondition, CasOutcome, CasRequest, Consistency, CounterRequest, Increment, ReadRequest,
     RequiredReplicas, SizeRequest, Tables, WriteRequest,
 };
+pub use versions::{Feature, VersionRange};
 
 use std::sync::Arc;
 

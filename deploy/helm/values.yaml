@@ -24,7 +24,7 @@ ports:
   gcs: 4443
   webhdfs: 9870
 
-# The settings file. docs/production.md says how much memory these settings need.
+# The settings file. A node stays within the limit of its container, of which the budget may be a quarter.
 settings: |
   memory.budget_bytes = 2147483648
   logging.format = "json"

@@ -8,8 +8,7 @@ use std::{
 };
 
 use api::{
-    CompletionFuture, DecidingGroup, Principal, Proposal, RangeStore, ReplicaSet, completion, future_of,
-    on_completion,
+    CompletionFuture, DecidingGroup, Principal, Proposal, ReplicaSet, completion, future_of, on_completion,
 };
 use bytes::Bytes;
 use core_types::Error;
@@ -98,10 +97,9 @@ pub(crate) struct GroupLink {
 }
 
 impl GroupLink {
-    /// Returns the rules for further ranges, if the store may have some. Nodes of release 0.1.0 lead only ranges of SQL.
+    /// Returns the rules for further ranges, if the store may have some.
     pub(crate) fn splits(&self) -> Option<&SplitSettings> {
-        let is_known = || self.group.range_store() == RangeStore::Sql || !self.group.has_first_release();
-        self.node.settings.splits.as_ref().filter(|_| is_known())
+        self.node.settings.splits.as_ref()
     }
 
     /// Returns the replicas of this store's range with this id. The first range has no such record.

@@ -137,7 +137,7 @@ impl LocalNode {
         if is_injected!(self.settings.injected_bug, InjectedKvBug::ProposeUnconfirmedTime) {
             return self.clock.wall_micros();
         }
-        self.clock.confirmed_micros().unwrap_or(0)
+        self.clock.confirmed().map_or(0, runtime::ConfirmedTime::micros)
     }
 
     /// Returns by how much the timestamps are ahead of the clock, if a wrong clock has moved them far ahead.

@@ -416,11 +416,6 @@ impl KvTransaction {
         self.locks.holds(key, mode) || !self.is_shared(key)
     }
 
-    /// Returns whether all nodes know [`LockMode::Interval`].
-    pub fn can_lock_intervals(&self) -> bool {
-        !self.fetcher.link.group.has_first_release()
-    }
-
     /// Returns the number of the keys that it has locked.
     pub fn lock_count(&self) -> usize {
         self.locks.count()

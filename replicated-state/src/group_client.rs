@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api::{
     Action, Authorizer, CallHandler, Catalog, Cluster, Completion, Permit, Principal, Proposal, RaftStatus,
-    RangeStore, Resource, ResourceName, StateMachines, Store, VersionRange,
+    RangeStore, Resource, ResourceName, StateMachines, Store,
 };
 use bytes::Bytes;
 use core_types::{Error, GroupId};
@@ -27,11 +27,6 @@ impl GroupClient {
     pub fn new(store: &Store, group: GroupId, whole_state: fn() -> ResourceName) -> GroupClient {
         let (state_machines, authorizer) = (store.state_machines.clone(), store.authorizer.clone());
         GroupClient { state_machines, authorizer, catalog: store.catalog.clone(), group, whole_state }
-    }
-
-    /// Returns whether the cluster may still have nodes of release 0.1.0.
-    pub fn has_first_release(&self) -> bool {
-        self.catalog.cluster().version < VersionRange::AFTER_FIRST_RELEASE
     }
 
     /// Returns a permit for requests to the group.

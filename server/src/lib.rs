@@ -23,6 +23,7 @@ mod exit;
 pub mod fuzzing;
 mod http_api;
 mod logging;
+mod memory_total;
 mod protocols;
 mod report;
 mod settings;

@@ -18,6 +18,7 @@ use protocol_common::{
 use crate::{
     exit::{ExitError, invalid_setting},
     logging::{self, LogSettings},
+    memory_total::{MIN_TOTAL_BYTES, MemoryTotal},
     protocols::{Protocol, client_protocols},
     tls_settings::{self, PeerCertificates, TlsSetting, TlsSettings},
 };
@@ -26,6 +27,10 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Settings {
     node: node::Settings,
+    /// `None` until the user or [`Settings::fit_into_system`] sets it.
+    memory_total: Option<MemoryTotal>,
+    /// `true` if the node's disk is in its memory.
+    is_in_memory: bool,
     /// Section of each client protocol, in the order of [`client_protocols`].
     protocols: Vec<SettingsSection>,
     listener_tls: BTreeMap<Protocol, TlsSetting>,
@@ -42,8 +47,10 @@ pub(crate) struct ComponentSettings {
     pub(crate) node: node::Settings,
     /// Settings of each client protocol, in the order of [`client_protocols`].
     pub(crate) protocols: Vec<Box<dyn ProtocolSettings>>,
-    /// Connections that the clients of all protocols share.
+    /// Connections and memory that the clients of all protocols share.
     pub(crate) client_quota: ConnectionQuota,
+    /// Capacity of the disk of `--in-memory`, or 0.
+    pub(crate) memory_disk_bytes: usize,
     /// Number of temporary files that may be open at once.
     pub(crate) max_temporary_files: usize,
     /// Limits for connections to the HTTP API.
@@ -78,7 +85,7 @@ fn read_section<T>(
     section.finish().map(|()| value)
 }
 
-fn read_node(all: &mut toml::Table) -> Result<node::Settings, Error> {
+fn read_node(all: &mut toml::Table, memory_total: &mut Option<MemoryTotal>) -> Result<node::Settings, Error> {
     let mut node = node::Settings::default();
     read_section(all, "cluster", |section| {
         let is_name = |name: &String| (1..=255).contains(&name.len());
@@ -97,6 +104,7 @@ fn read_node(all: &mut toml::Table) -> Result<node::Settings, Error> {
         section.read("leases", &mut node.groups.leases_enabled, any_value)
     })?;
     read_section(all, "memory", |section| {
+        *memory_total = section.get("total_bytes", within(MIN_TOTAL_BYTES, usize::MAX))?.map(MemoryTotal);
         section.read("budget_bytes", &mut node.memory_budget_bytes, within(1 << 20, usize::MAX))
     })?;
     read_section(all, "log", |section| {
@@ -184,8 +192,11 @@ impl Settings {
         }
         let is_size = |bytes: &u64| *bytes == 0 || within(64 << 10, 1 << 40)(bytes);
         let all = &mut all;
+        let mut memory_total = None;
         let settings = Settings {
-            node: read_node(all)?,
+            node: read_node(all, &mut memory_total)?,
+            memory_total,
+            is_in_memory: false,
             protocols,
             listener_tls,
             requires_login: read_section(all, "auth", |section| section.get("required", any_value))?,
@@ -204,10 +215,35 @@ impl Settings {
         }
     }
 
+    /// Takes the memory of the system as the total, unless the user has set one.
+    pub(crate) fn fit_into_system(&mut self, is_in_memory: bool) {
+        let MemoryTotal(total_bytes) = *self.memory_total.get_or_insert_with(MemoryTotal::of_system);
+        self.is_in_memory = is_in_memory;
+        if total_bytes < MIN_TOTAL_BYTES {
+            tracing::warn!(
+                "this node has {} MiB of memory, but many busy clients need {} MiB",
+                total_bytes >> 20,
+                MIN_TOTAL_BYTES >> 20
+            );
+        } else if self.node.memory_budget_bytes
+            > (total_bytes / 4).max(node::Settings::default().memory_budget_bytes)
+        {
+            tracing::warn!(
+                "memory.budget_bytes is lowered to a quarter of this node's {} MiB (memory.total_bytes)",
+                total_bytes >> 20
+            );
+        }
+    }
+
     /// Returns the settings of each component: its defaults, changed by the values that the user has set.
     pub(crate) fn components(&self) -> Result<ComponentSettings, ExitError> {
-        let limits = NodeLimits { memory_budget_bytes: self.node.memory_budget_bytes };
         let (mut node, mut protocols) = (self.node.clone(), Vec::new());
+        let total = self.memory_total.unwrap_or(MemoryTotal::UNLIMITED);
+        total.limit_data(&mut node);
+        let limits = NodeLimits {
+            memory_budget_bytes: node.memory_budget_bytes,
+            max_state_bytes: total.max_state_bytes(),
+        };
         for (spec, mut section) in client_protocols().iter().zip(self.protocols.clone()) {
             let settings = (spec.configure)(&mut section, limits).map_err(rejected)?;
             let bytes = settings.state_machine_bytes();
@@ -216,12 +252,18 @@ impl Settings {
             section.finish().map_err(rejected)?;
         }
         node.state_machine_bytes.insert(api::OBJECTS_GROUP, node::OBJECT_INDEX_BYTES);
+
+        // A disk in memory holds the write-ahead log and the SSTs, which the budget does not include.
+        let memory_disk_bytes = if self.is_in_memory { node.memory_budget_bytes.max(256 << 20) } else { 0 };
+        let memory = total.of_clients(&node, memory_disk_bytes);
+        let quota = || ConnectionQuota::default().with_memory(memory.clone());
         Ok(ComponentSettings {
             node,
             protocols,
-            client_quota: ConnectionQuota::default(),
+            client_quota: quota(),
+            memory_disk_bytes,
             max_temporary_files: usize::MAX,
-            http: ConnectionLimits::default(),
+            http: ConnectionLimits { quota: quota(), ..ConnectionLimits::default() },
             transport: transport::Settings::default(),
             audit_bytes: self.audit_bytes,
         })

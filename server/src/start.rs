@@ -75,8 +75,9 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
     runtime::process::ignore_hangups();
     let clock = Clock::real().for_node();
     let began = clock.time_since_boot();
-    let settings = Settings::read(options.config.as_deref(), &options.settings())?;
+    let mut settings = Settings::read(options.config.as_deref(), &options.settings())?;
     logging::configure(settings.logging)?;
+    settings.fit_into_system(options.in_memory);
     let mut components = settings.components()?;
     match runtime::process::raise_descriptor_limit() {
         Ok(limit) => file_descriptors::divide(limit, &mut components),
@@ -98,9 +99,7 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
         .map_err(|_| ExitError::new(ExitReason::Bug, "a metrics recorder is already installed"))?;
     process_metrics::report_start(&clock);
 
-    // Capacity of the in-memory disk. With --in-memory, this disk holds the write-ahead log and the SSTs, which the
-    // memory budget does not include.
-    let memory_bytes = (components.node.memory_budget_bytes as u64).max(256 << 20);
+    let memory_bytes = components.memory_disk_bytes as u64;
     let disk = || match options.in_memory {
         true => Ok(Disk::in_memory_with_capacity(memory_bytes)),
         false => Disk::real(&options.data_dir).map_err(unusable),

@@ -59,11 +59,11 @@ impl Part {
 
     /// Fails if this build cannot read the files.
     pub(crate) fn check_format(&self) -> Result<(), Error> {
-        if self.disk_format == node::DISK_FORMAT {
+        if node::READABLE_DISK_FORMATS.contains(&self.disk_format) {
             return Ok(());
         }
         Err(Error::unsupported(format!(
-            "the restore point has disk format {}, but this build reads only disk format {}",
+            "the restore point has disk format {}, but this build reads only released formats up to {}",
             self.disk_format,
             node::DISK_FORMAT
         )))

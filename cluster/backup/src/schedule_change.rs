@@ -25,7 +25,7 @@ pub struct ScheduleChange {
     pub keep_s: Option<u64>,
     /// See [`BackupSchedule::allows_plaintext`].
     pub plaintext: Option<bool>,
-    /// See [`BackupSchedule::has_standby`]. Release 0.1.0 refuses this field.
+    /// See [`BackupSchedule::has_standby`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub standby: Option<bool>,
     /// `true` if the change may delete restore points.

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use api::{BackupSchedule, VersionRange};
+use api::BackupSchedule;
 use core_types::{Error, NodeId};
 use node::{CapturedPoint, Node, PointReceiver, StandbyStatus, UploadStatus};
 use runtime::{
@@ -218,11 +218,6 @@ impl BackupService {
         let schedule =
             change.apply(cluster.backup.as_ref().or(cluster.stopped_backup.as_ref()), clock.wall_micros())?;
         uploads::check_encryption(disk, schedule.allows_plaintext)?;
-        if schedule.has_standby && cluster.version < VersionRange::AFTER_FIRST_RELEASE {
-            return Err(Error::invalid(
-                "a standby needs nodes that are newer than release 0.1.0: upgrade all of them first",
-            ));
-        }
         let target = Target::create(&schedule.url).await?;
         self.check_endpoint(&target).await?;
         target.claim(identity.cluster).await?;

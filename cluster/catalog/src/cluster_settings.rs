@@ -138,9 +138,7 @@ pub fn check(cluster: &Cluster, name: &str, value: &str) -> Result<(), Error> {
 
 fn check_region(cluster: &Cluster, region: &str) -> Result<(), Error> {
     let known = BTreeSet::from_iter(cluster.members().map(|node| node.locality.region.as_str()));
-    if cluster.version < api::VersionRange::AFTER_FIRST_RELEASE {
-        Err(Error::invalid("nodes of release 0.1.0 know no home region; upgrade all nodes first"))
-    } else if known.contains(region) {
+    if known.contains(region) {
         Ok(())
     } else {
         Err(Error::invalid(format!(

@@ -101,7 +101,7 @@ pub trait CommandProposer: Send + Sync {
     fn propose_command(&self, command: &CatalogCommand, completion: Completion<u64>);
 
     /// Completes when this node has applied all commands that were committed before the call. Fails without a majority.
-    fn await_committed(&self, completion: Completion<()>);
+    fn await_committed(&self, completion: Completion<crate::CurrentCatalog>);
 }
 
 impl CatalogCommand {

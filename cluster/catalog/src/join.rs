@@ -119,6 +119,7 @@ pub fn decide(
         .identity
         .map(|(id, node)| known(cluster, id, node, join_request.host_uuid))
         .transpose()?;
+    check_release(join_request.version_range)?;
     if !join_request.version_range.supports(cluster.version) {
         return Err(Error::invalid(format!(
             "the cluster has version {}, but this build only supports versions {} to {}",
@@ -175,7 +176,7 @@ pub fn decide(
         )));
     }
     if replaces.is_none() {
-        check_room(cluster.remaining_nodes().count(), cluster.version)?;
+        check_room(cluster.remaining_nodes().count())?;
     }
     Ok(JoinDecision::Assign { replaces: replaces.map(|node| node.id) })
 }
@@ -206,15 +207,25 @@ fn check_encryption(cluster: &Cluster, security: Option<NodeSecurity>) -> Result
     Ok(())
 }
 
-/// Fails if a cluster with this many nodes may get no further one. Each node is a member of several Raft groups.
-pub(crate) fn check_room(nodes: usize, version: u32) -> Result<(), Error> {
-    let (max, until) = match version < VersionRange::AFTER_FIRST_RELEASE {
-        true => (64, " while one of them has version 0.1.0"),
-        false => (128, ""),
-    };
-    if nodes >= max {
+/// Maximum number of the nodes that are not removed. Each one is a member of several Raft groups.
+const MAX_REMAINING_NODES: usize = 128;
+
+/// Fails if the other node's release is too old to run beside this one.
+fn check_release(theirs: VersionRange) -> Result<(), Error> {
+    if theirs.max >= VersionRange::OLDEST_PEER {
+        return Ok(());
+    }
+    Err(Error::invalid(
+        "a node of release 0.1 cannot run beside a newer one than 0.2: upgrade all nodes to 0.2 first, \
+         or stop all nodes and start them with the new release",
+    ))
+}
+
+/// Fails if a cluster with this many nodes may get no further one.
+pub(crate) fn check_room(nodes: usize) -> Result<(), Error> {
+    if nodes >= MAX_REMAINING_NODES {
         return Err(Error::invalid(format!(
-            "a cluster may have at most {max} nodes{until}, including those that join or leave"
+            "a cluster may have at most {MAX_REMAINING_NODES} nodes, including those that join or leave"
         )));
     }
     Ok(())
@@ -268,6 +279,7 @@ pub fn check_peer(
             "the connecting node belongs to cluster {id:032x}, but this is cluster {own:032x}"
         )));
     }
+    check_release(version_range)?;
     let is_supported = version_range.min <= version_range.max
         && (cluster.version == 0 || version_range.supports(cluster.version));
     if !is_supported {
@@ -508,6 +520,11 @@ mod tests {
         assert!(!accepts(6, 2, 2, VersionRange::BUILD) && !accepts(5, 2, 9, VersionRange::BUILD));
         assert!(!accepts(5, 3, 3, VersionRange::BUILD), "it was removed");
         assert!(!accepts(5, 2, 2, VersionRange { min: 2, max: 2 }));
+        let old = NodeIdentity { cluster: 5, node: NodeId(2), host_uuid: 2 };
+        let refusal =
+            check_peer(&cluster(), &own, &old, VersionRange { min: 3, max: 3 }).expect_err("it is too old");
+        assert!(refusal.message.contains("upgrade all nodes to 0.2 first"), "{refusal}");
+        assert!(accepts(5, 2, 2, VersionRange { min: 3, max: 4 }));
         // Restored nodes have a new id before their catalog has.
         let restored = |node: u64| NodeIdentity { cluster: 6, node: NodeId(node), host_uuid: node.into() };
         assert_eq!(check_peer(&cluster(), &restored(1), &restored(2), VersionRange::BUILD), Ok(()));

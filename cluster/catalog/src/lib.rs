@@ -21,6 +21,7 @@ mod announced_nodes;
 pub mod backup;
 mod cluster_settings;
 mod command;
+mod current;
 mod durable_state;
 mod identity;
 mod indexes;
@@ -59,6 +60,7 @@ pub use cluster_settings::{
     replace_after,
 };
 pub use command::{CatalogCommand, CommandProposer, Growth, decode_result};
+pub use current::CurrentCatalog;
 pub use identity::{FIRST_NODE, NodeIdentity};
 pub use published::PublishedCatalog;
 pub use state_machine::{CatalogObserver, CatalogStateMachine, PARTITION_BYTES};

@@ -45,7 +45,7 @@ impl CatalogState {
             (self.cluster, self.cluster_name, self.version) = (cluster, cluster_name, node.version_range.max);
             durable_state::put_counters(self, changes);
             let tokens = token_placement::place(&[], &node.locality.region);
-            let security = node.security.filter(|_| self.version >= VersionRange::AFTER_SECOND_RELEASE);
+            let security = node.security.filter(|_| api::Feature::NodeSecurity.is_in(self.version));
             self.put_node(NodeDescriptor { state: NodeState::Active, tokens, security, ..node }, changes);
             return Ok(());
         }
@@ -167,9 +167,9 @@ impl CatalogState {
             self.check_node_count()?;
         }
         // Several nodes may have passed this check together, before their commands. Older versions do not repeat it.
-        if !self.has_first_release() && replaces.is_none() {
+        if !self.has_old_rules() && replaces.is_none() {
             let remaining = self.nodes.iter().filter(|node| node.state != NodeState::Removed);
-            crate::join::check_room(remaining.count(), self.version)?;
+            crate::join::check_room(remaining.count())?;
         }
         let mut tokens = Vec::new();
         if let Some(old) = replaces {

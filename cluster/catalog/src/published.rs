@@ -5,14 +5,16 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicI32, Ordering},
+        atomic::{AtomicBool, AtomicI32, Ordering},
     },
 };
 
 use api::{Cluster, DiskLevel, LiveNode, LoginSwitch, Schema, SchemaEvent, Topics};
-use core_types::NodeId;
+use core_types::{Error, NodeId};
 use runtime::sync::RwLock;
 use tokio::sync::broadcast;
+
+use crate::CurrentCatalog;
 
 /// Number of events that are kept for a slow subscriber. A subscriber that lags behind by more events misses the oldest
 /// ones.
@@ -26,6 +28,8 @@ pub struct PublishedCatalog {
     schema: RwLock<Arc<Schema>>,
     cluster: RwLock<Arc<Cluster>>,
     topics: RwLock<Arc<Topics>>,
+    /// `true` once this node has passed a barrier of the catalog since its start.
+    is_confirmed: AtomicBool,
     first_leader_epoch: AtomicI32,
     events: broadcast::Sender<SchemaEvent>,
     cluster_changes: broadcast::Sender<Arc<Cluster>>,
@@ -41,18 +45,45 @@ impl PublishedCatalog {
             schema: RwLock::new(Arc::new(Schema::default())),
             cluster: RwLock::new(Arc::new(cluster)),
             topics: RwLock::default(),
+            is_confirmed: AtomicBool::new(false),
             first_leader_epoch: AtomicI32::new(0),
             events: broadcast::channel(EVENTS_KEPT).0,
             cluster_changes: broadcast::channel(EVENTS_KEPT).0,
         }
     }
 
-    /// Returns the keyspaces, tables and roles.
+    /// Returns the catalog on which this node may act.
+    ///
+    /// # Errors
+    /// `Busy` until a majority has confirmed that this node has all commands from before its start.
+    pub fn current(&self) -> Result<CurrentCatalog, Error> {
+        self.require_current()?;
+        Ok(CurrentCatalog { cluster: self.cluster(), schema: self.schema(), topics: self.topics() })
+    }
+
+    /// Fails as [`PublishedCatalog::current`] does, and is cheap enough for each write.
+    ///
+    /// # Errors
+    /// `Busy`.
+    pub fn require_current(&self) -> Result<(), Error> {
+        match self.is_confirmed.load(Ordering::Acquire) {
+            true => Ok(()),
+            false => Err(Error::busy("this node has not received the current schema since its start")),
+        }
+    }
+
+    /// Notes that this node has just passed a barrier of the catalog. Only a [`CommandProposer`](crate::CommandProposer) calls this.
+    pub fn after_barrier(&self) -> CurrentCatalog {
+        self.is_confirmed.store(true, Ordering::Release);
+        self.current().expect("the catalog stays confirmed")
+    }
+
+    /// Returns the last known keyspaces, tables and roles. After a restart, these may be older than before it.
     pub fn schema(&self) -> Arc<Schema> {
         self.schema.read().clone()
     }
 
-    /// Returns the nodes, groups and settings.
+    /// Returns the last known nodes, groups and settings.
     pub fn cluster(&self) -> Arc<Cluster> {
         self.cluster.read().clone()
     }

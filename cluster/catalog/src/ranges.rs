@@ -1,12 +1,12 @@
 //! Creates and changes the replica sets of ranges in the catalog's state. The first range of a store knows which keys each one has.
 
-use api::{RangeStore, ReplicaMoves, ReplicaSet, StateChanges, VersionRange};
+use api::{RangeStore, ReplicaMoves, ReplicaSet, StateChanges};
 use core_types::{Error, NodeId};
 
 use crate::{cluster_settings::SWEEPS, durable_state, state::CatalogState};
 
-/// The limit that nodes of release 0.1.0 have instead of [`ReplicaSet::MAX_RANGES`].
-const MAX_RANGES_OF_FIRST_RELEASE: usize = 4_095;
+/// The limit of cluster version 3, in place of [`ReplicaSet::MAX_RANGES`].
+const MAX_RANGES_OF_OLD_RULES: usize = 4_095;
 
 impl CatalogState {
     /// Applies [`CatalogCommand::CreateRange`](crate::CatalogCommand::CreateRange).
@@ -20,7 +20,7 @@ impl CatalogState {
         if number as usize <= self.ranges.len() {
             return Ok(());
         }
-        let max = if self.has_first_release() { MAX_RANGES_OF_FIRST_RELEASE } else { ReplicaSet::MAX_RANGES };
+        let max = if self.has_old_rules() { MAX_RANGES_OF_OLD_RULES } else { ReplicaSet::MAX_RANGES };
         if number as usize > max.min(self.ranges.len() + 1) {
             return Err(Error::invalid(format!("a cluster may have at most {} ranges", max + 1)));
         }
@@ -52,7 +52,7 @@ impl CatalogState {
         if *self.ranges == *ranges {
             return;
         }
-        if self.has_first_release() {
+        if self.has_old_rules() {
             durable_state::put_all_ranges(&ranges, changes);
         } else {
             let changed = ranges.iter().enumerate().filter(|(at, range)| self.ranges.get(*at) != Some(range));
@@ -61,9 +61,9 @@ impl CatalogState {
         self.ranges = ranges.into();
     }
 
-    /// Returns whether the cluster may still have nodes of release 0.1.0.
-    pub(crate) fn has_first_release(&self) -> bool {
-        self.version < VersionRange::AFTER_FIRST_RELEASE
+    /// Returns whether an entry is applied as release 0.1.0 has applied it.
+    pub(crate) fn has_old_rules(&self) -> bool {
+        !api::Feature::CatalogRules.is_in(self.version)
     }
 }
 

@@ -26,7 +26,7 @@ use crate::{CatalogCommand, cluster_settings, placement};
 pub const CAUGHT_UP_ENTRIES: u64 = 100;
 
 /// Returns the next command for the catalog, if one is needed.
-pub fn next_command(cluster: &Cluster, schema: &Schema) -> Option<CatalogCommand> {
+pub(crate) fn next_command(cluster: &Cluster, schema: &Schema) -> Option<CatalogCommand> {
     let common = cluster.remaining_nodes().map(|node| node.version_range.max).min()?;
     let all_support_it = cluster.remaining_nodes().all(|node| node.version_range.supports(common));
     if common > cluster.version && all_support_it {
@@ -129,7 +129,7 @@ impl MembershipStep {
 
 /// Returns the next step that brings a group closer to its placement `wanted`. Returns `None` if the group already
 /// matches the placement, or must wait. `live` contains the nodes that are alive.
-pub fn next_step(
+pub(crate) fn next_step(
     wanted: &Placement,
     actual: &ObservedGroup,
     live: &BTreeSet<NodeId>,

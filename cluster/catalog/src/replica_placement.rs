@@ -45,7 +45,7 @@ const VOLUMES_PER_NODE: usize = 16;
 const TOLERANCE_PERCENT: i64 = 5;
 
 /// Chooses the nodes of new partitions. See [`api::Logs::place`].
-pub fn place(
+pub(crate) fn place(
     (cluster, topics): (&Cluster, &Topics),
     existing: &[ReplicaSet],
     count: usize,
@@ -67,14 +67,14 @@ pub fn place(
 }
 
 /// Chooses the nodes of the volumes that the cluster lacks. Each has three replicas, or one on each node of a smaller cluster.
-pub fn place_volumes(cluster: &Cluster) -> Vec<Vec<NodeId>> {
+pub(crate) fn place_volumes(cluster: &Cluster) -> Vec<Vec<NodeId>> {
     let for_nodes = (VOLUMES_PER_NODE * cluster.active_nodes().count()).div_ceil(DEFAULT_REPLICAS);
     let count = for_nodes.max(MIN_VOLUMES).saturating_sub(cluster.volumes.len());
     place_on_active_nodes(cluster, Movable::Volumes, Family::of_volumes(cluster), count)
 }
 
 /// Chooses the nodes of a new range: three, or each node of a smaller cluster.
-pub fn place_range(cluster: &Cluster, store: RangeStore) -> Vec<NodeId> {
+pub(crate) fn place_range(cluster: &Cluster, store: RangeStore) -> Vec<NodeId> {
     place_on_active_nodes(cluster, Movable::Ranges, Family::of_ranges(cluster, store), 1).concat()
 }
 
@@ -109,7 +109,7 @@ impl<'a> Movable<'a> {
 }
 
 /// Returns the moves that should begin now.
-pub fn next_moves(cluster: &Cluster, kind: Movable<'_>) -> Vec<MoveStep> {
+pub(crate) fn next_moves(cluster: &Cluster, kind: Movable<'_>) -> Vec<MoveStep> {
     // A cluster may have thousands of small partitions, which would take too long a few at a time.
     let per_node = if matches!(kind, Movable::Partitions(_)) { MAX_MOVES } else { MAX_COPIES_PER_NODE };
     plan_moves(cluster, kind, MAX_MOVES, per_node)

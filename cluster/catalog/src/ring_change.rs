@@ -82,7 +82,7 @@ pub struct Observed<'o> {
 
 /// Returns the next step in the change of a keyspace's owners. Returns `None` if they need not change, or if the next
 /// step must wait.
-pub fn next_step(cluster: &Cluster, keyspace: &Keyspace, observed: &Observed<'_>) -> Option<RingStep> {
+pub(crate) fn next_step(cluster: &Cluster, keyspace: &Keyspace, observed: &Observed<'_>) -> Option<RingStep> {
     let (nodes, ring) = (&cluster.nodes, &keyspace.ring);
     if keyspace.tables.is_empty() {
         return None;

@@ -83,7 +83,7 @@ impl CatalogState {
             AccessChange::Grant { resource, permissions, .. }
                 if resource.is_objects()
                     && permissions.contains(api::Permission::Authorize)
-                    && self.has_first_release() =>
+                    && self.has_old_rules() =>
             {
                 return Err(Error::invalid(
                     "AUTHORIZE on objects can be granted when no node has version 0.1.0",

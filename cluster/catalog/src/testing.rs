@@ -53,3 +53,12 @@ pub fn schema(ring: Ring) -> Schema {
     };
     Schema { keyspaces: [(name(), Arc::new(keyspace))].into(), ..Schema::default() }
 }
+
+/// Returns a catalog without topics that counts as confirmed.
+pub fn current(cluster: &Cluster, schema: &Schema) -> crate::CurrentCatalog {
+    crate::CurrentCatalog {
+        cluster: cluster.clone().into(),
+        schema: schema.clone().into(),
+        topics: Arc::default(),
+    }
+}

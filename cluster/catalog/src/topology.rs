@@ -1,4 +1,5 @@
-//! Rates how well replicas are spread over machines, regions and zones. Each kind of placement uses this one rating.
+//! Rates how well replicas are spread over machines, regions and zones. Groups, ranges, partitions and volumes use this rating.
+//! The ring of CQL follows Cassandra's rules instead.
 //!
 //! The goals are, in this order:
 //!
@@ -10,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::{Cluster, NodeDescriptor, NodeState, VersionRange};
+use api::{Cluster, NodeDescriptor, NodeState};
 use core_types::NodeId;
 
 use crate::cluster_settings::home_region;
@@ -28,9 +29,6 @@ pub(crate) struct Topology {
     home: Option<usize>,
     /// The region that has all majorities, if there are fewer than three.
     main: Option<usize>,
-    /// `true` while nodes of release 0.1.0 may plan. They ignore regions, and rate a learner as a voter. Other nodes must
-    /// not wait for moves that these never begin.
-    has_first_release: bool,
 }
 
 /// Measures the flaws of a list of replicas. A lower value is better, and the first field counts most.
@@ -61,12 +59,10 @@ fn tally(numbers: impl Iterator<Item = usize>) -> BTreeMap<usize, usize> {
 
 impl Topology {
     pub(crate) fn of(cluster: &Cluster) -> Topology {
-        let has_first_release = cluster.version < VersionRange::AFTER_FIRST_RELEASE;
         let (mut regions, mut zones, mut places) = (Vec::new(), Vec::new(), BTreeMap::new());
         let mut machines = Vec::new();
         for node @ NodeDescriptor { id, locality, .. } in &cluster.nodes {
-            let region =
-                number_of(&mut regions, if has_first_release { "" } else { locality.region.as_str() });
+            let region = number_of(&mut regions, locality.region.as_str());
             let zone = number_of(&mut zones, (&locality.region, &locality.zone));
             places.insert(*id, (region, zone, number_of(&mut machines, node.machine())));
         }
@@ -91,7 +87,7 @@ impl Topology {
         let (in_regions, in_zones) =
             (tally(active.iter().map(|place| place.0)), tally(active.iter().map(|place| place.1)));
         let on_machines = tally(active.iter().map(|place| place.2));
-        Topology { places, in_regions, in_zones, on_machines, home, main, has_first_release }
+        Topology { places, in_regions, in_zones, on_machines, home, main }
     }
 
     fn region(&self, node: NodeId) -> Option<usize> {
@@ -117,7 +113,6 @@ impl Topology {
         };
         let fits_main = self.main.is_none_or(|main| self.in_regions.get(&main) > Some(&(count / 2)));
         count <= 3
-            || self.has_first_release
             || fits_main && [&self.in_regions, &self.in_zones, &self.on_machines].into_iter().all(can_share)
     }
 
@@ -141,7 +136,7 @@ impl Topology {
             crowding.on_machines += earlier.clone().filter(|other| other.2 == machine).count();
             crowding.of_all.0 += in_region;
             crowding.of_all.1 += earlier.filter(|other| other.1 == zone).count();
-            if position < voters || self.has_first_release {
+            if position < voters {
                 crowding.of_voters = crowding.of_all;
             }
         }

@@ -145,8 +145,6 @@ pub(crate) enum Event {
     FindFaults(Completion<Vec<(GroupId, ReplicaFault)>>),
     ListLeaders(Completion<Vec<ReplicaStatus>>),
     Flush(Completion<bool>),
-    /// The catalog on this node is current, or its leader could not be reached.
-    CatalogAwaited(Result<(), Error>),
     AwaitPartitions(Completion<()>),
     FreeSpace,
     /// A batch file with this content is durable, or could not be written.

@@ -8,7 +8,7 @@ use api::{
     Retention, TopicChange, Topics, TransactionStep, on_completion,
 };
 use bytes::Bytes;
-use catalog::{CatalogCommand, replica_placement};
+use catalog::CatalogCommand;
 use core_types::{DecodeError, Error, GroupId, ReadTier, is_injected};
 use multi_raft::settings::InjectedBug;
 use runtime::{DiskError, request_memory::unmeasured};
@@ -121,8 +121,7 @@ impl Logs for LogsHandle {
         count: usize,
         replication_factor: Option<usize>,
     ) -> Result<NewPartitions, Error> {
-        let catalog = (&*self.context.published.cluster(), &*self.topics());
-        replica_placement::place(catalog, existing, count, replication_factor)
+        self.context.published.current()?.place_partitions(existing, count, replication_factor)
     }
 
     fn change_topics(&self, permit: Permit, change: TopicChange, completion: Completion<()>) {
@@ -245,11 +244,15 @@ impl Logs for LogsHandle {
         let clock = &self.context.env.clock;
         let follows_jumps =
             is_injected!(self.context.settings.injected_bug, InjectedBug::RetentionByNodeTime);
-        let now_ms = if follows_jumps { clock.wall_millis() } else { clock.expiry_millis() };
+        let now = if follows_jumps {
+            runtime::Clock::simulated(clock.wall_micros()).expiry()
+        } else {
+            clock.expiry()
+        };
         let (start, offset, epoch) = match self.open(permit, Action::Write, group) {
             Ok(LedPartition { log, epoch, .. }) => {
                 let log = log.lock();
-                (log.state.offsets.start, log.first_retained(retention, now_ms), epoch)
+                (log.state.offsets.start, log.first_retained(retention, now), epoch)
             }
             Err(cause) => return completion.complete(Err(cause)),
         };

@@ -15,6 +15,7 @@ use api::{
 use bytes::Bytes;
 use core_types::{DecodeError, Error};
 use record_batch::RecordBatchHeader;
+use runtime::ExpiryTime;
 use runtime::sync::{Mutex, MutexGuard};
 use tokio::sync::Notify;
 
@@ -206,7 +207,8 @@ impl PartitionLog {
     }
 
     /// Returns the offset of the first record that `retention` keeps.
-    pub(crate) fn first_retained(&self, retention: Retention, now_ms: u64) -> i64 {
+    pub(crate) fn first_retained(&self, retention: Retention, now: ExpiryTime) -> i64 {
+        let now_ms = now.millis();
         let (age_ms, max_bytes) = match retention {
             Retention::FromOffset(offset) => return offset,
             Retention::Limits { age_ms, bytes } => (age_ms, bytes),
@@ -223,13 +225,13 @@ impl PartitionLog {
     }
 
     /// Returns the offset up to which `policy` wants the partition to be compacted now, if it wants that.
-    pub(crate) fn compaction_target(&self, policy: &CompactionPolicy, now_ms: u64) -> Option<i64> {
+    pub(crate) fn compaction_target(&self, policy: &CompactionPolicy, now: ExpiryTime) -> Option<i64> {
         let clean_end = self.state.compaction.target;
         let stable_end = self.state.stable_end();
         let dirty = self.runs.range(self.runs.partition_point(|run| run.end_offset <= clean_end)..);
         let clean_bytes = self.bytes - dirty.clone().map(|run| run.bytes as u64).sum::<u64>();
         let stable = dirty.take_while(|run| run.first_offset < stable_end);
-        Some(compaction_state::due_end(stable, clean_bytes, policy, now_ms)?.min(stable_end))
+        Some(compaction_state::due_end(stable, clean_bytes, policy, now.millis())?.min(stable_end))
     }
 
     pub(crate) fn needs_compaction(&self) -> bool {

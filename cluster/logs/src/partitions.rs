@@ -228,7 +228,6 @@ impl Partitions {
                 completion.complete(Ok(statuses.filter(|status| status.is_leader).collect()));
             }
             Event::Flush(completion) => completion.complete(Ok(self.files.request_changed())),
-            Event::CatalogAwaited(result) => self.on_catalog_awaited(result),
             Event::AwaitPartitions(completion) => self.waiters.push(completion),
             Event::FreeSpace => {
                 self.context.arena.free_unused();

@@ -168,6 +168,7 @@ pub(crate) fn assemble<L>(
     obsolete_batch_files.iter().try_for_each(|path| env.disk.remove(path))?;
 
     event_loop.set_time();
+    catalog.clone().confirm();
 
     let repairer = start_table_work(&context, &log, &tables, catalog.clone());
     let file_owners = Arc::new(FileOwners::new(reporter.clone(), logs.clone(), repairer.clone()));

@@ -7,16 +7,19 @@ use api::{
     Schema, SchemaChange, SchemaEvent, on_completion,
 };
 use bytes::Bytes;
-use catalog::{CatalogCommand, CommandProposer, Growth};
+use catalog::{CatalogCommand, CommandProposer, CurrentCatalog, Growth};
 use core_types::{Error, NodeId};
 use rpc::ServiceId;
 use tables::schema_agreement::answer_after_agreement;
 use tokio::sync::{broadcast, watch};
 
 use crate::{
-    census::report::Reporter, context::NodeContext, membership::change, protocol_service::ProtocolService,
-    state_machines::StateMachinesHandle,
+    census::report::Reporter, context::NodeContext, event_loop::Event, membership::change,
+    protocol_service::ProtocolService, state_machines::StateMachinesHandle,
 };
+
+/// Time after which a barrier that has failed is repeated.
+const CONFIRMATION_PAUSE: Duration = Duration::from_millis(100);
 
 /// Implements [`api::Catalog`].
 #[derive(Clone)]
@@ -29,6 +32,16 @@ pub(crate) struct CatalogHandle {
 impl CatalogHandle {
     pub(crate) fn new(reporter: Reporter, machines: Arc<StateMachinesHandle>) -> CatalogHandle {
         CatalogHandle { context: reporter.context.clone(), machines, reporter }
+    }
+
+    /// Repeats a barrier until it succeeds, after which this node has the [current catalog](catalog::PublishedCatalog::current).
+    pub(crate) fn confirm(self: Arc<Self>) {
+        self.clone().await_committed(on_completion(move |confirmed| match confirmed {
+            // The event loop has replicas to open.
+            Ok(_) => self.context.post(Event::CatalogConfirmed(Some(Vec::new()))),
+            // The catalog has no leader, or this node cannot reach it.
+            Err(_) => self.context.rpc.clone().after(CONFIRMATION_PAUSE, Box::new(move || self.confirm())),
+        }));
     }
 }
 
@@ -52,8 +65,11 @@ impl CommandProposer for CatalogHandle {
         self.machines.propose_unchecked(CATALOG_GROUP, proposal, applied);
     }
 
-    fn await_committed(&self, completion: Completion<()>) {
-        self.machines.barrier_unchecked(CATALOG_GROUP, completion);
+    fn await_committed(&self, completion: Completion<CurrentCatalog>) {
+        let published = self.context.published.clone();
+        let passed =
+            move |passed: Result<(), Error>| completion.complete(passed.map(|()| published.after_barrier()));
+        self.machines.barrier_unchecked(CATALOG_GROUP, on_completion(passed));
     }
 }
 

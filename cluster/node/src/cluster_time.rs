@@ -4,7 +4,7 @@
 //! the node time counts only once its heartbeats have been steady for two seconds.
 //!
 //! A starting node need not hear a majority. It takes the confirmed node time of a peer if that fits its own clock, or if the
-//! peer's heartbeats are steady. Peers send this time only when no node of version 0.1.0 is left.
+//! peer's heartbeats are steady.
 
 use std::collections::BTreeMap;
 

@@ -3,9 +3,8 @@
 //! Events come from client protocols (proposals, conditional writes), from the log (records are durable), from other
 //! nodes and from the clock. One pass takes all waiting events, passes each event to its Raft replica or Paxos round,
 //! and then appends the resulting records to the log. A pass never waits: when it starts an operation, the result of
-//! this operation arrives later as another event. (An earlier version had a task and a mutex for each group, as most
-//! programs that embed Raft do at first. Each step then cost a thread wake-up, and the order of events was not
-//! defined.)
+//! this operation arrives later as another event. A task and a mutex for each group would cost a thread wake-up for each
+//! step, and leave the order of events undefined.
 //!
 //! In a running node, the thread that brings an event runs the event loop (see [`crate::event_loop::runner`]). Tests
 //! call [`EventLoop::process_events`] themselves, between steps of the log, and thereby control the order of events.
@@ -521,9 +520,6 @@ impl EventLoop {
                 tables.timestamps.on_bound_durable(&self.log, bound, lsn)
             }
             TablesEvent::SchemaChanged => return self.react(Event::SendHeartbeats),
-            TablesEvent::AwaitCatalog(completion) => {
-                return self.react(Event::Barrier { group: CATALOG_GROUP, completion });
-            }
             TablesEvent::LeadsCatalog(completion) => completion.complete(Ok(self.status().leads_catalog())),
         }
         None

@@ -44,13 +44,10 @@ pub struct Health {
     /// The nodes whose loss even the healthy cluster does not survive, for example with a replication factor of 1.
     pub warnings: Vec<String>,
     /// The steps against those problems that name no remedy themselves.
-    #[serde(default)]
     pub advice: Vec<String>,
     /// The largest loss that the cluster survives. `None` unless it is healthy.
-    #[serde(default)]
     pub survival: Option<Survival>,
     /// The nodes that have reported.
-    #[serde(default)]
     pub nodes: Vec<NodeUsage>,
 }
 

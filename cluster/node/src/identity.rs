@@ -27,9 +27,10 @@ use catalog::{FIRST_NODE, NodeIdentity};
 use core_types::{Error, NodeId};
 use runtime::{Disk, DiskError, Entropy};
 
-/// Version of all file formats in a data directory. Holdfast 0.1 writes format 21. A build with a newer format must
-/// read or convert the older ones, as `archives.rs` tests. See ADR 68.
+/// Version of all file formats that this build writes into a data directory. See ADR 68.
 pub const DISK_FORMAT: u32 = 21;
+/// The formats that this build reads: those of all releases, as `archives.rs` tests. Earlier ones were never released.
+pub const READABLE_DISK_FORMATS: std::ops::RangeInclusive<u32> = 21..=DISK_FORMAT;
 
 pub(crate) const FILE: &str = "IDENTITY";
 pub(crate) const SECRET_FILE: &str = "SECRET";
@@ -199,14 +200,14 @@ fn lines_of(bytes: &[u8]) -> Result<std::str::Lines<'_>, Error> {
     let text = std::str::from_utf8(bytes).map_err(|_| damaged())?;
     let mut lines = text.lines();
     let format: u32 = field(lines.next(), "holdfast")?.parse().map_err(|_| damaged())?;
-    if format != DISK_FORMAT {
+    if !READABLE_DISK_FORMATS.contains(&format) {
         // If the checksum fits the format of this build, only the number of the format is damaged.
         let ours = format!("holdfast {DISK_FORMAT}\n{}", text.split_once('\n').unwrap_or_default().1);
         if ours.rfind("checksum ").is_some_and(|end| with_checksum(ours[..end].to_owned()) == ours) {
             return Err(damaged());
         }
         return Err(Error::invalid(format!(
-            "the data has disk format {format}, but this build reads only disk format {DISK_FORMAT}; \
+            "the data has disk format {format}, but this build reads only released formats up to {DISK_FORMAT}; \
              use the version of Holdfast that has written the data"
         )));
     }

@@ -115,8 +115,8 @@ pub use health::{Health, NodeUsage};
 pub use identity::cluster_secret::{load_secret, save_secret};
 pub use identity::saved_peers::{load_peers, save_peers};
 pub use identity::{
-    DISK_FORMAT, REPLACEMENT_ADVICE, create_cluster, disown_directory, join_host_uuid, load_identity,
-    save_identity,
+    DISK_FORMAT, READABLE_DISK_FORMATS, REPLACEMENT_ADVICE, create_cluster, disown_directory, join_host_uuid,
+    load_identity, save_identity,
 };
 pub use logs::FOLDER as BATCH_FOLDER;
 pub use lsm::tree::{Compression, FOLDER as TREE_FOLDER, TreeSettings};

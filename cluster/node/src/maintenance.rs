@@ -205,7 +205,7 @@ impl MaintenanceWorker {
     /// matter there. The entries of an index need no floor, because queries check them.
     pub(crate) fn horizon(&self, tree: TreeId) -> Option<GcHorizon> {
         let table = TableStore::table_of(tree)?;
-        let now_micros = self.clock.expiry_micros();
+        let now_micros = self.clock.expiry().micros();
         let now_seconds = u32::try_from(now_micros / 1_000_000).unwrap_or(u32::MAX);
         let data_table = data_table(table);
         let info = self.context.tables.table_info(data_table).ok()?;

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use api::{DiskLevel, LiveNode, ReplicaSet, VersionRange};
+use api::{DiskLevel, Feature, LiveNode, ReplicaSet};
 use bytes::Bytes;
 use core_types::{Encoder, Error, GroupId, Lsn, NodeId, is_injected};
 use multi_raft::{
@@ -190,7 +190,8 @@ impl RaftTransport {
     /// node serves clients, which schema it has, what its clocks show, and how old its unfinished batches are.
     pub(crate) fn send_heartbeat(&self, context: &NodeContext, to: NodeId) {
         let cluster = context.published.cluster();
-        let has_only_new_nodes = cluster.version >= VersionRange::AFTER_FIRST_RELEASE;
+        let highest_known_level =
+            if cluster.has(Feature::DiskReports) { DiskLevel::Full } else { DiskLevel::NearlyFull };
         let frame = self.incarnation.frame(&NodeFrame::Heartbeat {
             stalled: self.unsynced_ticks() >= STALLED_AFTER_TICKS,
             serves_clients: context.serves_clients.load(Ordering::Relaxed),
@@ -199,8 +200,8 @@ impl RaftTransport {
             wall_micros: context.clock.system_micros(),
             oldest_batch: context.tables.unfinished_batches.oldest_of(self.node),
             lives: self.lives.clone(),
-            confirmed_micros: context.clock.confirmed_micros().filter(|_| has_only_new_nodes),
-            disk_level: cluster.disk_level(self.node).min(highest_known_level(cluster.version)),
+            confirmed_micros: context.clock.confirmed().map(runtime::ConfirmedTime::micros),
+            disk_level: cluster.disk_level(self.node).min(highest_known_level),
             sync_ms: self.sync_times.typical_ms(self.node),
         });
         self.put((to, MessageClass::Control), frame);
@@ -244,7 +245,7 @@ impl RaftTransport {
             context.tables.unfinished_batches.set(*node, None);
             self.time.forget(*node);
         }
-        if self.check_clocks(context) || !down.is_empty() {
+        if self.check_clocks() || !down.is_empty() {
             self.publish(context);
         }
         down
@@ -253,7 +254,7 @@ impl RaftTransport {
     /// Times this node's disk, and publishes which disks are slow.
     fn judge_disks(&mut self, context: &NodeContext, log: &LogWriter) {
         let cluster = context.published.cluster();
-        if cluster.version < VersionRange::AFTER_SECOND_RELEASE || cluster.nodes.len() < 2 {
+        if !cluster.has(Feature::DiskReports) || cluster.nodes.len() < 2 {
             return;
         }
 
@@ -275,10 +276,8 @@ impl RaftTransport {
         let cluster = context.published.cluster();
         let level = if context.lacks_space() {
             DiskLevel::Full
-        } else if cluster.version >= VersionRange::AFTER_FIRST_RELEASE {
-            context.disk_gauge.poll(context.clock.time_since_boot(), &context.read_pool)
         } else {
-            DiskLevel::Roomy
+            context.disk_gauge.poll(context.clock.time_since_boot(), &context.read_pool)
         };
         context.published.publish_disk_level(self.node, level);
         level != cluster.disk_level(self.node)
@@ -296,15 +295,8 @@ impl RaftTransport {
 
     /// Finds out with which nodes this one must not exchange rows, because the clocks differ too much. Returns whether
     /// this has changed.
-    fn check_clocks(&mut self, context: &NodeContext) -> bool {
-        let (valid, wrong): (Vec<_>, Vec<_>) = self.peers.status().into_iter().partition(has_valid_clock);
-        let live = |peers: &[PeerStatus]| peers.iter().filter(|peer| peer.alive).count();
-        // An unconfirmed node does not count its own clock, and stays in doubt if a peer that disagreed goes down.
-        let is_wrong = match context.clock.confirmed_micros() {
-            Some(_) => live(&wrong) > live(&valid) + 1,
-            None => wrong.len() > live(&valid),
-        };
-        context.tables.timestamps.set_clock_is_wrong(is_wrong);
+    fn check_clocks(&mut self) -> bool {
+        let wrong = Vec::from_iter(self.peers.status().into_iter().filter(|peer| !has_valid_clock(peer)));
         for peer in wrong.iter().filter(|peer| !self.wrong_clocks.contains(&peer.node)) {
             let relation = if peer.clock_ahead_us > 0 { "ahead of" } else { "behind" };
             tracing::warn!(
@@ -381,15 +373,15 @@ impl RaftTransport {
                 self.sync_times.on_heartbeat(from, sync_ms);
                 self.peers.on_heartbeat(from, stalled, self.ticks);
                 context.published.publish_disk_level(from, disk_level);
-                let was_unconfirmed = context.clock.confirmed_micros().is_none();
+                let was_unconfirmed = context.clock.confirmed().is_none();
                 self.time.on_heartbeat(from, wall_micros, confirmed_micros);
                 context.tables.unfinished_batches.set(from, oldest_batch);
                 let clock = context.tables.timestamps.clock();
                 let wall_clock_ahead_us = wall_micros.wrapping_sub(context.clock.wall_micros()).cast_signed();
                 self.peers.on_clock_difference(from, clock.difference_to(time), wall_clock_ahead_us);
-                context.tables.rpc.follow_time(time);
+                clock.follow(time);
                 // Clients may send requests before the next tick.
-                has_news |= was_unconfirmed && self.check_clocks(context);
+                has_news |= was_unconfirmed && self.check_clocks();
                 let announced = LiveNode { serves_clients, schema_version };
                 has_news |= self.announced.insert(from, announced) != Some(announced);
                 Vec::new()
@@ -470,15 +462,6 @@ impl RaftTransport {
     /// Writes the incarnations again if their record is older than `floor`, so that the log can be truncated.
     pub(crate) fn rewrite_records_before(&mut self, floor: Lsn) {
         self.starts_changed |= self.starts_at < floor && self.peers.incarnations().next().is_some();
-    }
-}
-
-/// Returns the highest level of a disk that all nodes of a cluster with this version can decode.
-fn highest_known_level(version: u32) -> DiskLevel {
-    match version {
-        VersionRange::AFTER_SECOND_RELEASE.. => DiskLevel::Full,
-        VersionRange::AFTER_FIRST_RELEASE => DiskLevel::NearlyFull,
-        _ => DiskLevel::Roomy,
     }
 }
 

@@ -7,7 +7,7 @@ use api::{
     on_completion,
 };
 use bytes::Bytes;
-use catalog::{CatalogCommand, decode_result, replica_placement::place_range};
+use catalog::{CatalogCommand, decode_result};
 use core_types::{Error, GroupId, MemoryReservation, NodeId};
 use rpc::ServiceId;
 use wal::DiskRoom;
@@ -154,7 +154,8 @@ impl api::StateMachines for StateMachinesHandle {
         if let Err(cause) = permit.check(Action::Alter, Resource::Cluster) {
             return completion.complete(Err(cause));
         }
-        let replicas = place_range(&self.context.published.cluster(), store);
+        let replicas =
+            self.context.published.current().map_or(Vec::new(), |current| current.place_range(store));
         if replicas.is_empty() {
             return completion.complete(Err(Error::busy("this node knows no active node yet")));
         }

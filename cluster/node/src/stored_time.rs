@@ -32,7 +32,7 @@ pub(crate) fn resume(disk: &Disk, clock: &Clock) {
 
 /// Stores the time if it has changed enough since `stored`, which is `None` at the first call.
 pub(crate) fn update(disk: &Disk, clock: &Clock, stored: &mut Option<Duration>) {
-    let now = Duration::from_micros(clock.expiry_micros());
+    let now = Duration::from_micros(clock.expiry().micros());
     if !now.is_zero() && stored.is_none_or(|stored| now.abs_diff(stored) >= INTERVAL) {
         write_seconds(disk, FILE, now);
         *stored = Some(now);

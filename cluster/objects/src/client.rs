@@ -62,22 +62,9 @@ impl Client {
         .await
     }
 
-    /// Refuses new kinds of settings until all nodes are upgraded, and looks up the topics of event rules.
+    /// Looks up the topics of event rules.
     async fn prepare(&self, changes: &mut [BucketChange]) -> Result<(), Error> {
         for change in changes {
-            let is_new = match change {
-                BucketChange::Document(BucketDocument::Policy, text) => text.is_some(),
-                BucketChange::Document(BucketDocument::Lifecycle, Some(text)) => text.starts_with(b"["),
-                BucketChange::PublicAccessBlock(block) => block.is_some(),
-                BucketChange::Ownership(ownership) => ownership.has_acls(),
-                BucketChange::Events(rules) => !rules.is_empty(),
-                _ => false,
-            };
-            if is_new && self.context.host.group.has_first_release() {
-                return Err(Error::unsupported(
-                    "upgrade all nodes before you use this setting: see `holdfast status`",
-                ));
-            }
             if let BucketChange::Events(rules) = change {
                 self.context.await_catalog().await?;
                 rules.iter_mut().try_for_each(|rule| self.find_topic(rule))?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use api::{Cluster, NodeState, Store, future_of};
-use catalog::{CatalogCommand, CommandProposer, PublishedCatalog, replica_placement};
+use catalog::{CatalogCommand, CommandProposer, CurrentCatalog, PublishedCatalog};
 use core_types::Error;
 use futures_util::future::BoxFuture;
 use replicated_state::GroupClient;
@@ -85,8 +85,8 @@ impl Context {
         applied.await.map(drop).map_err(|cause| Error::busy(cause.message))
     }
 
-    /// Returns once this node's catalog has all commands that were committed before.
-    pub(crate) async fn await_catalog(&self) -> Result<(), Error> {
+    /// Returns the catalog with all commands that were committed before.
+    pub(crate) async fn await_catalog(&self) -> Result<CurrentCatalog, Error> {
         future_of(|completion| self.host.catalog.await_committed(completion)).await
     }
 
@@ -94,8 +94,7 @@ impl Context {
     /// because the catalog is read after the index.
     pub(crate) async fn copy_placements(&self) -> Result<(), Error> {
         let before = self.index.run_task(Freshness::Current, |it| copies::placements(it)).await?;
-        self.await_catalog().await?;
-        let after = self.cluster().volumes.clone();
+        let after = self.await_catalog().await?.cluster().volumes.clone();
         self.index.run_task(Freshness::Local, move |it| copies::set_placements(it, &before, &after)).await
     }
 
@@ -106,8 +105,10 @@ impl Context {
             return Ok(current);
         }
         if self.cluster().volumes.is_empty() {
-            self.propose(CatalogCommand::CreateVolumes(replica_placement::place_volumes(&self.cluster())))
-                .await?;
+            let current = self.await_catalog().await?;
+            if current.cluster().volumes.is_empty() {
+                self.propose(CatalogCommand::CreateVolumes(current.place_volumes())).await?;
+            }
         }
         self.copy_placements().await?;
         let volumes = self.index.run_task(Freshness::Local, |it| Ok(copies::placements(it)?.len())).await?;

@@ -155,7 +155,7 @@ impl Index {
             state: self.state.clone(),
             caller: self.caller.clone(),
             now_us: self.clock.wall_micros(),
-            expiry_us: self.clock.expiry_micros(),
+            expiry: self.clock.expiry(),
             first_id: self.state.reserve_ids(),
             spreads_contents: self.kv.is_cluster_large(),
         }
@@ -167,7 +167,7 @@ impl Index {
             Freshness::Local => self.kv.begin_local(),
         };
         let start = kv.savepoint();
-        let is_time_confirmed = self.clock.confirmed_micros().is_some();
+        let is_time_confirmed = self.clock.confirmed().is_some();
         let inputs = self.inputs();
         let body = body.clone();
         let execute = move |kv: KvTransaction, tier| {

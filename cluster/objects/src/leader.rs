@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use api::{Cluster, ReplicaSet, VersionRange};
+use api::ReplicaSet;
 use catalog::{
     CatalogCommand,
     move_timer::MoveTimer,
     replica_moves::{MoveAction, MoveStep},
-    replica_placement::{Movable, next_moves, place_volumes},
+    replica_placement::Movable,
 };
 use core_types::{Error, ErrorKind};
 use runtime::sync::Mutex;
@@ -69,7 +69,8 @@ pub(crate) async fn move_volumes(context: &Context) {
 }
 
 async fn move_step(context: &Context, timer: &Mutex<MoveTimer>) -> Result<bool, Error> {
-    let cluster = context.cluster();
+    let current = context.host.published.current()?;
+    let cluster = current.cluster();
     if cluster.volumes.is_empty() {
         return Ok(false);
     }
@@ -90,7 +91,7 @@ async fn move_step(context: &Context, timer: &Mutex<MoveTimer>) -> Result<bool, 
     }
     let command = if steps.is_empty() {
         let tick = context.host.clock.time_since_boot().div_duration_f64(PLAN_TICK) as u64;
-        timer.lock().take_turn(&[cluster.clone() as _], tick).then(|| plan(&cluster)).flatten()
+        timer.lock().take_turn(&[cluster.clone() as _], tick).then(|| plan(&current)).flatten()
     } else {
         Some(CatalogCommand::MoveReplicas(steps))
     };
@@ -99,14 +100,13 @@ async fn move_step(context: &Context, timer: &Mutex<MoveTimer>) -> Result<bool, 
 }
 
 /// Returns the command that begins moves. Once the existing volumes are spread evenly, it may add further ones.
-fn plan(cluster: &Cluster) -> Option<CatalogCommand> {
-    let steps = next_moves(cluster, Movable::Volumes);
+fn plan(current: &catalog::CurrentCatalog) -> Option<CatalogCommand> {
+    let (cluster, steps) = (current.cluster(), current.next_moves(Movable::Volumes));
     if !steps.is_empty() {
         return Some(CatalogCommand::MoveReplicas(steps));
     }
     let is_settled = !cluster.volumes.iter().any(ReplicaSet::is_moving);
-    let may_add = is_settled && cluster.version >= VersionRange::AFTER_FIRST_RELEASE;
-    let replicas = may_add.then(|| place_volumes(cluster)).filter(|replicas| !replicas.is_empty())?;
+    let replicas = is_settled.then(|| current.place_volumes()).filter(|replicas| !replicas.is_empty())?;
     Some(CatalogCommand::AddVolumes { existing: cluster.volumes.len(), replicas })
 }
 
@@ -126,9 +126,8 @@ pub(crate) async fn collect_garbage(context: &Context) {
 /// Migrates the metadata, purges deleted directories, forgets old calls, and aborts expired uploads, until it is dropped.
 pub(crate) async fn remove_leftovers(context: &Context) {
     let step = || {
-        let may_migrate = !context.host.group.has_first_release();
         context.index.run_task(Freshness::Local, move |it| {
-            Ok((may_migrate && metadata::migrate(it)?)
+            Ok(metadata::migrate(it)?
                 || calls::drop_old(it)?
                 || uploads::abort_expired(it)?
                 || purge::step(it)?)

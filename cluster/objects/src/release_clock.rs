@@ -1,6 +1,6 @@
 //! Decides when the content of deleted objects has waited long enough for the downloads that may still read it.
 //!
-//! A jump of the clock to the future must not shorten this wait. [`Clock::expiry_micros`] ignores such a jump for an
+//! A jump of the clock to the future must not shorten this wait. [`Clock::expiry`] ignores such a jump for an
 //! hour, but a full disk would stay full for that long. So this clock ignores a jump only for the length of the wait.
 
 use std::time::Duration;
@@ -9,7 +9,7 @@ use runtime::{CLOCK_DIFFERENCE_MAX_US, Clock};
 
 pub(crate) struct ReleaseClock {
     delay: Duration,
-    /// Distance by which the wall clock was ahead of [`Clock::expiry_micros`] at the last call, in microseconds.
+    /// Distance by which the wall clock was ahead of [`Clock::expiry`] at the last call, in microseconds.
     ahead_us: u64,
     /// Time since boot until which the last jump is ignored: `delay` after it was noticed.
     follows_at: Duration,
@@ -23,8 +23,8 @@ impl ReleaseClock {
     /// Returns the time before which content must have been deleted to be released now, in microseconds since 1970.
     pub(crate) fn due_until_us(&mut self, clock: &Clock) -> u64 {
         clock
-            .confirmed_micros()
-            .map_or(0, |wall_us| self.observe(wall_us, clock.expiry_micros(), clock.time_since_boot()))
+            .confirmed()
+            .map_or(0, |now| self.observe(now.micros(), clock.expiry().micros(), clock.time_since_boot()))
     }
 
     fn observe(&mut self, wall_us: u64, expiry_us: u64, since_boot: Duration) -> u64 {

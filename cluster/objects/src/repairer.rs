@@ -17,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-use api::{Cluster, RangeStore, ReplicaSet};
+use api::{RangeStore, ReplicaSet};
 use chunks::{ChunkFolder, ChunkId};
 use core_types::{Error, ErrorKind, NodeId, is_injected};
 use futures_util::{StreamExt, stream};
@@ -201,7 +201,9 @@ impl Repairer {
     }
 
     async fn sweep(&mut self) -> Result<bool, Error> {
-        if self.has_kept_garbage && may_sweep(&self.context.cluster()) {
+        if self.has_kept_garbage
+            && self.context.host.published.current().is_ok_and(|current| may_sweep(&current))
+        {
             self.has_kept_garbage = false;
             self.is_sweep_due = true;
         }
@@ -253,8 +255,7 @@ impl Repairer {
         let (mut garbage, unnamed) = index.run_task(Freshness::Local, select).await?;
         if !unnamed.is_empty() {
             // The range that has answered may know of an accepted loss earlier than this node.
-            self.context.await_catalog().await?;
-            if may_sweep(&self.context.cluster()) {
+            if may_sweep(&self.context.await_catalog().await?) {
                 garbage.extend(unnamed);
             } else {
                 self.has_kept_garbage = true;
@@ -451,7 +452,8 @@ fn has_left(placements: &[ReplicaSet], volume: u32, node: NodeId) -> bool {
 }
 
 /// Returns whether a chunk without a record counts as garbage. It does not if the index may have lost records.
-fn may_sweep(cluster: &Cluster) -> bool {
+fn may_sweep(current: &catalog::CurrentCatalog) -> bool {
+    let cluster = current.cluster();
     let is_lost = |range: &ReplicaSet| range.moves.is_lost && RangeStore::Objects.has(range);
     catalog::SWEEPS.value_in(&cluster.settings) == 1 && !cluster.ranges.iter().any(is_lost)
 }

@@ -178,8 +178,7 @@ fn write(
 /// Returns the changes in a request that are recent enough, without those that this node has. May wait for the disk.
 fn new_writes(context: &TablesContext, request: &[u8]) -> Result<Vec<Mutation>, Error> {
     let (sender, mutations) = decode_request(request)?;
-    context.check_schema()?;
-    let cluster = context.published.cluster();
+    let cluster = context.published.current()?.cluster().clone();
     let known =
         cluster.nodes.iter().find(|node| (node.id, node.host_uuid) == (sender.node, sender.host_uuid));
     if cluster.id != sender.cluster || known.is_none_or(|node| node.state != NodeState::Removed) {

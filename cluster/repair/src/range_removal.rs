@@ -87,14 +87,12 @@ impl RangeRemover {
     fn due_keyspaces(&self) -> Vec<Arc<Keyspace>> {
         // After a restart, this node may know a ring in which it is a former owner, although it has got ranges again
         // since. It must not remove their rows.
-        if self.context.check_schema().is_err() {
-            return Vec::new();
-        }
+        let Ok(current) = self.context.published.current() else { return Vec::new() };
         let local = self.context.published.local;
         let is_due = |keyspace: &&Arc<Keyspace>| {
             keyspace.ring.change.is_none() && keyspace.ring.former_owners.contains(&local)
         };
-        self.context.published.schema().keyspaces.values().filter(is_due).cloned().collect()
+        current.schema().keyspaces.values().filter(is_due).cloned().collect()
     }
 
     /// Begins the removal of a keyspace's rows, or reports its end to the catalog.

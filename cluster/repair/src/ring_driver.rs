@@ -18,7 +18,7 @@ use std::{
 use api::{Cluster, Keyspace, NodeState, Schema};
 use catalog::{
     CatalogCommand, CommandProposer,
-    ring_change::{Observed, RingStep, blocks_writes, has_steps_left, next_step},
+    ring_change::{Observed, RingStep, blocks_writes, has_steps_left},
 };
 use core_types::{KeyspaceId, NodeId};
 use tables::{TablesContext, background_task, schema_agreement::answer_after_agreement};
@@ -127,10 +127,10 @@ impl RingDriver {
     /// Returns the next step of each keyspace that needs one, with the version of its ring.
     fn next_steps(&mut self) -> Vec<(KeyspaceId, u64, RingStep)> {
         let TablesContext { published, clock, .. } = &*self.context;
-        let (cluster, schema) = (published.cluster(), published.schema());
+        let Ok(current) = published.current() else { return Vec::new() };
         let is_alive = |node: NodeId| self.context.is_alive(node);
         let times = (clock.time_since_boot(), self.pause * SETTLING_PAUSES);
-        self.observations.next_steps(&cluster, &schema, &is_alive, times)
+        self.observations.next_steps(&current, &is_alive, times)
     }
 }
 
@@ -154,11 +154,11 @@ impl Observations {
     /// active nodes have been the same for the time `settling`.
     fn next_steps(
         &mut self,
-        cluster: &Cluster,
-        schema: &Schema,
+        current: &catalog::CurrentCatalog,
         is_alive: &dyn Fn(NodeId) -> bool,
         (now, settling): (Duration, Duration),
     ) -> Vec<(KeyspaceId, u64, RingStep)> {
+        let (cluster, schema) = (current.cluster(), current.schema());
         let active = cluster.nodes.iter().filter(|node| node.state == NodeState::Active);
         let active: Vec<NodeId> = active.map(|node| node.id).collect();
         if self.active_since.0 != active {
@@ -182,7 +182,7 @@ impl Observations {
                 let limit = since.saturating_sub(*changing_since).clamp(shortest, longest);
                 now.saturating_sub(*since) >= limit
             });
-            let step = next_step(cluster, keyspace, &Observed { is_alive, awaits_node, is_blocked })?;
+            let step = current.next_ring_step(keyspace, &Observed { is_alive, awaits_node, is_blocked })?;
             Some((keyspace.id, keyspace.ring.version, step))
         };
         schema.keyspaces.values().filter_map(step_of).collect()
@@ -218,8 +218,7 @@ mod tests {
     ) -> Vec<RingStep> {
         let is_alive = |node: NodeId| alive.contains(&node.0);
         let next = observations.next_steps(
-            cluster,
-            schema,
+            &catalog::testing::current(cluster, schema),
             &is_alive,
             (Duration::from_secs(seconds), Duration::from_secs(2)),
         );

@@ -141,7 +141,7 @@ impl Rpc {
         let is_current = is_for_this_incarnation && self.peer_table.accepts(from, sender);
         let clock = &self.sender.hybrid_clock;
         if is_current {
-            self.follow_time(time);
+            clock.follow(time);
         }
         match content {
             Content::Request { service, timeout_ms }
@@ -183,17 +183,6 @@ impl Rpc {
             }
             // The message is late: one of the nodes has restarted since it was sent.
             Content::Answer | Content::Failure(_) | Content::Rejection => {}
-        }
-    }
-
-    /// Advances the hybrid clock to the time in a message, once peers have confirmed this node's wall clock (ADR 79).
-    ///
-    /// Until then, the wall clocks of sender and receiver may both be far ahead. The hybrid clock never goes back, so it
-    /// would keep that error. Calls with rows advance it in any case, because later writes need later timestamps.
-    pub fn follow_time(&self, time: Hlc) {
-        if self.clock.confirmed_micros().is_some() {
-            // The heartbeats show if the other clock is too far ahead.
-            let _ = self.sender.hybrid_clock.advance(time);
         }
     }
 

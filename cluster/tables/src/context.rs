@@ -27,7 +27,7 @@ use runtime::{
     sync::{Mutex, RwLock},
 };
 use transport::{NoPeers, Transport};
-use wal::{DiskRoom, LogWriter};
+use wal::DiskRoom;
 
 use crate::{
     batch_log_ages::UnfinishedBatches,
@@ -85,9 +85,6 @@ pub struct TablesContext {
     pub preparations: Preparations,
     /// False if this node cannot communicate with other nodes.
     pub can_have_peers: bool,
-    /// True as soon as this node has all schema changes that were acknowledged before its start. Without peers, it has
-    /// them from the beginning, and this field is not used.
-    pub(crate) has_current_schema: AtomicBool,
     /// LSN of the last record with mutations that was applied.
     pub tables_at: AtomicU64,
     /// LSN at which maintenance runs next, even if no memtable waits to be flushed.
@@ -147,7 +144,6 @@ impl TablesContext {
             index_entry_builder: OnceLock::new(),
             preparations: Preparations::default(),
             can_have_peers,
-            has_current_schema: AtomicBool::new(false),
             tables_at: AtomicU64::new(applied_lsn.0),
             maintenance_lsn: AtomicU64::new(MAINTENANCE_RECORDS),
             is_real: env.disk.is_real(),
@@ -236,26 +232,6 @@ impl TablesContext {
         api::future_of(|completion| self.post(TablesEvent::LeadsCatalog(completion))).await.unwrap_or(false)
     }
 
-    /// Returns the timestamp for a write: see [`Timestamps::next`].
-    pub(crate) fn next_timestamp(&self, log: &LogWriter) -> i64 {
-        self.timestamps.next(log, self.check_schema().is_ok())
-    }
-
-    /// Returns the time for a ballot: see [`Timestamps::next_ballot_time`]. Fails as busy until this node has the current
-    /// schema. Until then, it may not have heard from any peer, so it cannot know whether its clock is wrong.
-    pub(crate) fn next_ballot_time(&self, log: &LogWriter, floor: Hlc) -> Result<Option<Hlc>, Error> {
-        self.check_schema()?;
-        self.timestamps.next_ballot_time(log, floor)
-    }
-
-    /// Fails as busy until this node has all schema changes that were acknowledged before its start.
-    pub fn check_schema(&self) -> Result<(), Error> {
-        if self.can_have_peers && !self.has_current_schema.load(Ordering::Acquire) {
-            return Err(Error::busy("this node has not received the current schema since its start"));
-        }
-        Ok(())
-    }
-
     /// Fails if a table does not exist any more.
     pub(crate) fn check_table(&self, table: TableId) -> Result<(), Error> {
         self.with_info(table, |_| ())
@@ -321,7 +297,7 @@ impl TablesContext {
     pub fn purged_before_seconds(&self, table: TableId) -> u32 {
         let purged_before = |info: &TableInfo| {
             let kept_micros = info.deletions_kept_seconds.saturating_mul(1_000_000);
-            let old_enough = self.clock.expiry_micros().saturating_sub(kept_micros);
+            let old_enough = self.clock.expiry().micros().saturating_sub(kept_micros);
             let floor = self.purge_floors.lowest(table, info.ring.version);
             let ignores_batches =
                 is_injected!(self.settings.injected_bug, InjectedBug::UnfinishedBatchIgnored);

@@ -39,7 +39,7 @@ use crate::{
     paxos::{PaxosDriver, PaxosService},
     paxos_event::PaxosEvent,
     read::{ReadService, ReplicaReader},
-    schema_agreement::{SchemaService, await_current_schema},
+    schema_agreement::SchemaService,
     write_messages::WriteLevel,
     write_round::ClientWrite,
 };
@@ -86,7 +86,7 @@ impl TablesHandle {
     }
 
     /// Registers the services that answer the requests of other nodes. If there can be other nodes, also begins to
-    /// finish their batches, and to wait for the current schema.
+    /// finish their batches.
     pub fn serve_other_nodes(self: &Arc<Self>) {
         let (rpc, context) = (&self.context.rpc, || self.context.clone());
         rpc.register(ServiceId::Catalog, Arc::new(SchemaService { context: context() }));
@@ -95,7 +95,6 @@ impl TablesHandle {
         rpc.register(ServiceId::Paxos, Arc::new(PaxosService { context: context() }));
         if self.context.can_have_peers {
             self.start_finishing_batches();
-            await_current_schema(&self.context);
         }
     }
 
@@ -131,7 +130,7 @@ impl TablesHandle {
 
     /// Checks that this node may begin an unconditional write at this level.
     fn check_unconditional(&self, consistency: Consistency) -> Result<(), Error> {
-        self.context.check_schema()?;
+        self.context.published.require_current()?;
         if consistency.is_serial() {
             return Err(Error::invalid("an unconditional write cannot have a serial consistency level"));
         }
@@ -201,13 +200,13 @@ impl TablesHandle {
             self.context.check_room_of_owners(cas.table, token_of(&cas.key))?;
         }
         let reservation = self.context.admit(ROUND_BYTES + cas.key.len())?;
-        self.context.check_schema().map(|()| reservation)
+        self.context.published.require_current().map(|()| reservation)
     }
 }
 
 impl api::Tables for TablesHandle {
     fn next_timestamp(&self) -> i64 {
-        self.context.next_timestamp(&self.log)
+        self.context.timestamps.next(&self.log)
     }
 
     fn write(&self, permit: Permit, write: WriteRequest, completion: Completion<()>) {

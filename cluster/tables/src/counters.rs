@@ -101,7 +101,7 @@ impl CounterWriter {
         if updates.is_empty() {
             return self.end(partition, Ok(()));
         }
-        let now_micros = self.context.next_timestamp(&self.log);
+        let now_micros = self.context.timestamps.next(&self.log);
         let increments = updates.iter().flat_map(|update| &update.increments);
         let stored = stored.as_ref().map_err(Error::clone);
         let changes = stored.and_then(|stored| new_subtotals(self.local, stored, increments, now_micros));

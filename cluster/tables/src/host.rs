@@ -31,8 +31,6 @@ pub enum TablesEvent {
     ClockBoundDurable { bound: Hlc, lsn: Lsn },
     /// This node's schema version has changed. Other nodes should learn the new version at once.
     SchemaChanged,
-    /// Completes when this node has applied all changes of the catalog that were acknowledged before.
-    AwaitCatalog(Completion<()>),
     /// Asks whether this node leads the catalog's Raft group.
     LeadsCatalog(Completion<bool>),
 }

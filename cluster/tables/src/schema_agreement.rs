@@ -5,7 +5,7 @@
 //! - Requests between nodes contain the epoch of their sender's schema. A node that does not have this schema yet waits
 //!   for it ([`TablesContext::after_schema`]), because it may not know a new table.
 //! - A node that has restarted may have missed changes. It accepts no writes of clients until it has them
-//!   ([`TablesContext::check_schema`]), because a row could go to a table that was truncated, and would be lost. Reads
+//!   ([`catalog::PublishedCatalog::require_current`]), because a row could go to a table that was truncated, and would be lost. Reads
 //!   are allowed, so that a node without a majority of the catalog's nodes can still serve its own data.
 //! - After a restart, a node first knows only the schema that its files contain. Some steps therefore wait until the
 //!   files contain the current schema ([`await_durable_schema`]).
@@ -75,21 +75,6 @@ impl TablesContext {
             action(Ok(()));
         }
     }
-}
-
-/// Finds out when this node has all schema changes that were acknowledged before this call, and then lets it accept
-/// writes.
-pub(crate) fn await_current_schema(context: &Arc<TablesContext>) {
-    let own = context.clone();
-    let completion = on_completion(move |received: Result<(), Error>| match received {
-        Ok(()) => own.has_current_schema.store(true, Ordering::Release),
-        // The catalog has no leader, or this node cannot reach it.
-        Err(_) => {
-            let rpc = own.rpc.clone();
-            rpc.after(PAUSE, Box::new(move || await_current_schema(&own)));
-        }
-    });
-    context.post(TablesEvent::AwaitCatalog(completion));
 }
 
 /// Calls `done` when this node would still know the current schema after a crash. Fails as busy if this takes too long.

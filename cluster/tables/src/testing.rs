@@ -43,8 +43,8 @@ impl CommandProposer for TestHost {
         completion.complete(Err(Error::unsupported("this test has no catalog")));
     }
 
-    fn await_committed(&self, completion: api::Completion<()>) {
-        completion.complete(Ok(()));
+    fn await_committed(&self, completion: api::Completion<catalog::CurrentCatalog>) {
+        completion.complete(Ok(catalog::testing::current(&api::Cluster::default(), &Schema::default())));
     }
 }
 
@@ -70,6 +70,7 @@ impl TestTables {
         let (log, log_worker) = LogWriter::manual(log.expect("the disk is empty"));
         let recovered = RecoveredTables { store, applied_lsn: Lsn(0), clock_bound: (Hlc(0), Lsn(0)) };
         let published = Arc::new(PublishedCatalog::new(FIRST_NODE, "test", None));
+        published.after_barrier();
         let context =
             TablesContext::new(&env, settings, recovered, published, Arc::new(TestHost), (None, (1, 1)));
         context.before_publishing(&Schema::default());

@@ -13,7 +13,7 @@
 
 use std::sync::{
     Arc,
-    atomic::{AtomicBool, AtomicU64, Ordering},
+    atomic::{AtomicU64, Ordering},
 };
 
 use core_types::{Error, Hlc, Lsn};
@@ -36,8 +36,6 @@ pub struct Timestamps {
     durable_bound: AtomicU64,
     /// LSN of the record that contains `durable_bound`.
     bound_at: AtomicU64,
-    /// `true` while the clocks of other nodes suggest that the clock of this node is wrong.
-    is_clock_wrong: AtomicBool,
 }
 
 impl Timestamps {
@@ -55,7 +53,6 @@ impl Timestamps {
             appended_bound: bound.0.into(),
             durable_bound: bound.0.into(),
             bound_at: bound_at.0.into(),
-            is_clock_wrong: AtomicBool::new(false),
         }
     }
 
@@ -65,16 +62,10 @@ impl Timestamps {
     }
 
     /// Returns the timestamp for a write, in microseconds since 1970. It is later than every time that this node has
-    /// issued or received before, but a wall clock that is in doubt counts only until it is corrected. If the write itself
+    /// issued or received before, but a wall clock that is not confirmed counts only until it is corrected. If the write itself
     /// is not appended to the log, the caller must call [`LogWriter::write_now`].
-    pub(crate) fn next(&self, log: &LogWriter, has_current_schema: bool) -> i64 {
-        let is_in_doubt = self.is_clock_wrong.load(Ordering::Relaxed) || !has_current_schema;
-        if is_in_doubt && !self.clock.is_ahead_of_wall_clock() {
-            // The wall clock may be far ahead. If the hybrid clock followed it, the other nodes would reject this one even
-            // after the correction.
-            return self.clock.now().0 as i64;
-        }
-        let time = self.clock.next();
+    pub(crate) fn next(&self, log: &LogWriter) -> i64 {
+        let Some(time) = self.clock.next() else { return self.clock.now().0 as i64 };
         // If the log accepts no records, it will not accept the write either. The next call tries again.
         let _ = self.raise_bound(log, time);
         time.0 as i64
@@ -84,12 +75,13 @@ impl Timestamps {
     /// bound must be durable first. An event then says when it is.
     ///
     /// # Errors
-    /// If the log does not accept the next bound, or if this node's clock differs too much from those of other nodes.
+    /// If the log does not accept the next bound, or if this node's clock is not confirmed or far behind `floor`.
     pub(crate) fn next_ballot_time(&self, log: &LogWriter, floor: Hlc) -> Result<Option<Hlc>, Error> {
-        if self.is_clock_wrong.load(Ordering::Relaxed) || !self.clock.advance(floor) {
-            return Err(Error::busy("the clock of this node differs too much from those of other nodes"));
-        }
-        let time = self.clock.next();
+        let time = self.clock.advance(floor).then(|| self.clock.next()).flatten();
+        let time =
+            time.ok_or_else(|| Error::busy("the other nodes have not confirmed the clock of this node"))?;
+        assert!(time > floor, "a ballot must win against the one that has refused its predecessor");
+
         let appended = self.raise_bound(log, time);
         if time.0 < self.durable_bound.load(Ordering::Relaxed) {
             return Ok(Some(time));
@@ -138,10 +130,5 @@ impl Timestamps {
             appended.unwrap_or_else(|cause| tracing::warn!("{cause}"));
             log.write_now();
         }
-    }
-
-    /// Records whether the clocks of other nodes suggest that the clock of this node is wrong.
-    pub fn set_clock_is_wrong(&self, is_wrong: bool) {
-        self.is_clock_wrong.store(is_wrong, Ordering::Relaxed);
     }
 }

@@ -20,6 +20,8 @@ struct Counter {
     parent: Option<MemoryPool>,
     /// True if the pool must leave a part of its parent to others.
     is_share: bool,
+    /// Size up to which the pool may grow even if its parent is full.
+    guaranteed_bytes: usize,
 }
 
 impl MemoryPool {
@@ -42,6 +44,30 @@ impl MemoryPool {
         MemoryPool(Arc::new(Counter { parent: Some(self.clone()), is_share: true, ..Counter::default() }))
     }
 
+    /// Creates a [share](MemoryPool::share) with a limit of its own. It gets its first `guaranteed_bytes` even if this pool is full.
+    pub fn part(&self, limit_bytes: usize, guaranteed_bytes: usize) -> MemoryPool {
+        MemoryPool(Arc::new(Counter {
+            used_bytes: 0.into(),
+            limit_bytes: Some(limit_bytes),
+            parent: Some(self.clone()),
+            is_share: true,
+            guaranteed_bytes: guaranteed_bytes.min(limit_bytes),
+        }))
+    }
+
+    /// Returns the size that the pool can reach while no other one uses its parents.
+    pub fn limit(&self) -> usize {
+        let of_parent = self.0.parent.as_ref().map_or(usize::MAX, MemoryPool::limit);
+        self.size_within(of_parent)
+    }
+
+    /// Returns the size that the pool can reach if its parent has `available` bytes for it, including those that it has.
+    fn size_within(&self, available: usize) -> usize {
+        let Counter { limit_bytes, is_share, guaranteed_bytes, .. } = *self.0;
+        let borrowed = if is_share { available - available.div_ceil(SHARE_FACTOR + 1) } else { available };
+        borrowed.max(guaranteed_bytes).min(limit_bytes.unwrap_or(usize::MAX))
+    }
+
     /// Returns true if no other handle and no reservation refers to this pool.
     pub(crate) fn is_abandoned(&self) -> bool {
         Arc::strong_count(&self.0) == 1
@@ -49,8 +75,8 @@ impl MemoryPool {
 
     /// Returns the number of bytes that the limits of this pool and of its parents still allow.
     fn free(&self) -> usize {
-        let own = self.0.limit_bytes.map_or(usize::MAX, |limit| limit.saturating_sub(self.used()));
-        self.0.parent.as_ref().map_or(own, |parent| own.min(parent.free()))
+        let (used, of_parent) = (self.used(), self.0.parent.as_ref().map_or(usize::MAX, MemoryPool::free));
+        self.size_within(of_parent.saturating_add(used)).saturating_sub(used)
     }
 
     /// Returns the number of reserved bytes.
@@ -72,29 +98,47 @@ impl MemoryPool {
 
     /// Returns true if `bytes` could be reserved now. With 0 bytes, returns false if a limit is exceeded.
     pub fn has_room(&self, bytes: usize) -> bool {
-        self.used().checked_add(bytes).is_some_and(|sum| sum <= self.limit_for(bytes))
-            && self.0.parent.as_ref().is_none_or(|parent| parent.has_room(bytes))
+        self.used().checked_add(bytes).is_some_and(|sum| {
+            sum <= self.limit_for(bytes)
+                && (self.is_guaranteed(sum)
+                    || self.0.parent.as_ref().is_none_or(|parent| parent.has_room(bytes)))
+        })
+    }
+
+    fn is_guaranteed(&self, size: usize) -> bool {
+        self.0.guaranteed_bytes > 0 && size <= self.0.guaranteed_bytes
     }
 
     /// Returns the limit that applies after `bytes` more are reserved.
     fn limit_for(&self, bytes: usize) -> usize {
-        match self.0.is_share {
-            true => self.free().saturating_sub(bytes).saturating_mul(SHARE_FACTOR),
-            false => self.0.limit_bytes.unwrap_or(usize::MAX),
-        }
+        let Counter { limit_bytes, parent, is_share, guaranteed_bytes, .. } = &*self.0;
+        let of_share = parent.as_ref().filter(|_| *is_share).map_or(usize::MAX, |parent| {
+            parent.free().saturating_sub(bytes).saturating_mul(SHARE_FACTOR).max(*guaranteed_bytes)
+        });
+        of_share.min(limit_bytes.unwrap_or(usize::MAX))
     }
 
     fn try_add(&self, bytes: usize) -> bool {
         let (Counter { used_bytes, parent, .. }, limit_bytes) = (&*self.0, self.limit_for(bytes));
         let add = |used: usize| used.checked_add(bytes).filter(|sum| *sum <= limit_bytes);
-        if used_bytes.fetch_update(Relaxed, Relaxed, add).is_err() {
+        let Ok(before) = used_bytes.fetch_update(Relaxed, Relaxed, add) else { return false };
+
+        let Some(parent) = parent else { return true };
+        if self.is_guaranteed(before + bytes) {
+            parent.add(bytes);
+        } else if !parent.try_add(bytes) {
+            used_bytes.fetch_sub(bytes, Relaxed);
             return false;
         }
-        let fits = parent.as_ref().is_none_or(|parent| parent.try_add(bytes));
-        if !fits {
-            used_bytes.fetch_sub(bytes, Relaxed);
+        true
+    }
+
+    /// Adds bytes to this pool and its parents, whatever their limits are. The sum wraps around, so this can also subtract.
+    #[inline]
+    fn add(&self, bytes: usize) {
+        for pool in std::iter::successors(Some(self), |pool| pool.0.parent.as_ref()) {
+            pool.0.used_bytes.fetch_add(bytes, Relaxed);
         }
-        fits
     }
 }
 
@@ -126,10 +170,7 @@ impl MemoryReservation {
         if bytes == self.bytes {
             return;
         }
-        for pool in std::iter::successors(Some(&self.pool), |pool| pool.0.parent.as_ref()) {
-            // The sum wraps around too, so a smaller size subtracts.
-            pool.0.used_bytes.fetch_add(bytes.wrapping_sub(self.bytes), Relaxed);
-        }
+        self.pool.add(bytes.wrapping_sub(self.bytes));
         self.bytes = bytes;
     }
 
@@ -178,5 +219,24 @@ mod tests {
         assert_eq!((parent.used(), child.used()), (9, 6));
         drop(reservations);
         assert_eq!((parent.used(), child.used()), (0, 0));
+    }
+
+    #[test]
+    fn parts_borrow_from_their_parent_and_keep_their_guarantee() {
+        let parent = MemoryPool::new(1000);
+        let [large, small, other] = [5000, 100, 5000].map(|limit| parent.part(limit, 10));
+        assert_eq!([&large, &small].map(MemoryPool::limit), [750, 100]);
+        assert!(!large.has_room(751) && !small.has_room(101));
+
+        let mut taken = large.try_reserve(750).expect("three quarters are allowed");
+        assert!(small.has_room(100) && other.has_room(187) && !other.has_room(188));
+        assert!(other.share().has_room(140) && !other.share().has_room(141));
+
+        taken.resize(2000);
+        let guaranteed = other.try_reserve(10).expect("the parent does not matter");
+        assert!(other.has_room(0) && other.try_reserve(1).is_none() && !large.has_room(0));
+        assert_eq!(parent.used(), 2010);
+        drop((taken, guaranteed));
+        assert_eq!(parent.used(), 0);
     }
 }

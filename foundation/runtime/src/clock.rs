@@ -23,6 +23,39 @@ pub struct Clock {
     node_time: Option<Arc<NodeTime>>,
 }
 
+/// A wall-clock time that the cluster has confirmed. Whatever stores a time that cannot be taken back needs one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ConfirmedTime(u64);
+
+impl ConfirmedTime {
+    /// Returns the microseconds since 1970.
+    pub fn micros(self) -> u64 {
+        self.0
+    }
+
+    /// Returns the milliseconds since 1970.
+    pub fn millis(self) -> u64 {
+        self.0 / 1000
+    }
+}
+
+/// The time by which data is deleted for its age. It follows a jump of the wall clock to the future only after an hour, and
+/// is the start of 1970 while the wall clock is not confirmed. Whatever deletes by age takes this type, and no number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExpiryTime(u64);
+
+impl ExpiryTime {
+    /// Returns the microseconds since 1970.
+    pub fn micros(self) -> u64 {
+        self.0
+    }
+
+    /// Returns the milliseconds since 1970.
+    pub fn millis(self) -> u64 {
+        self.0 / 1000
+    }
+}
+
 #[derive(Clone, Debug)]
 enum Kind {
     Real,
@@ -98,25 +131,22 @@ impl Clock {
     }
 
     /// Returns the wall clock, unless the node has started and not compared its clock with the others yet.
-    pub fn confirmed_micros(&self) -> Option<u64> {
+    pub fn confirmed(&self) -> Option<ConfirmedTime> {
         let is_confirmed =
             self.node_time.as_ref().is_none_or(|time| time.source() != TimeSource::Unconfirmed);
-        is_confirmed.then(|| self.wall_micros())
+        is_confirmed.then(|| ConfirmedTime(self.wall_micros()))
     }
 
-    /// Returns the time by which data is deleted for its age, in microseconds since 1970. It follows a jump of the wall
-    /// clock to the future only after an hour, and is 0 while the wall clock is not confirmed.
-    pub fn expiry_micros(&self) -> u64 {
-        let Some(wall_us) = self.confirmed_micros() else { return 0 };
-        self.node_time.as_ref().map_or(wall_us, |time| time.expiry(wall_us, self.boot_micros()))
+    /// Returns the time by which data is deleted for its age.
+    pub fn expiry(&self) -> ExpiryTime {
+        match (self.confirmed(), &self.node_time) {
+            (None, _) => ExpiryTime(0),
+            (Some(now), None) => ExpiryTime(now.micros()),
+            (Some(now), Some(time)) => ExpiryTime(time.expiry(now, self.boot_micros())),
+        }
     }
 
-    /// Returns [`Clock::expiry_micros`] in milliseconds.
-    pub fn expiry_millis(&self) -> u64 {
-        self.expiry_micros() / 1000
-    }
-
-    /// Passes a value of [`Clock::expiry_micros`] from the node's last run. A start over a day later counts as a jump.
+    /// Passes a value of [`Clock::expiry`] from the node's last run. A start over a day later counts as a jump.
     pub fn resume_expiry(&self, stored_us: u64) {
         if let Some(time) = &self.node_time {
             time.resume_expiry(stored_us, self.boot_micros());

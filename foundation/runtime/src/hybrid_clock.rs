@@ -30,12 +30,13 @@ impl HybridClock {
     }
 
     /// Issues a time that is later than all times that were issued or received before.
-    pub fn next(&self) -> Hlc {
-        let wall_micros = self.clock.wall_micros();
-        let after = |latest| Hlc(latest).next(wall_micros);
-        let before = self.latest.fetch_update(Relaxed, Relaxed, |latest| Some(after(latest).0));
-        let (Ok(before) | Err(before)) = before;
-        after(before)
+    ///
+    /// Returns `None` if that would follow a wall clock that is not confirmed. Such a clock may be far ahead, and the other nodes
+    /// would then reject this one even after the correction.
+    pub fn next(&self) -> Option<Hlc> {
+        let (is_confirmed, wall_micros) = (self.clock.confirmed().is_some(), self.clock.wall_micros());
+        let after = |latest| (is_confirmed || latest >= wall_micros).then(|| Hlc(latest).next(wall_micros).0);
+        self.latest.fetch_update(Relaxed, Relaxed, after).ok().and_then(after).map(Hlc)
     }
 
     /// Returns the current time without issuing it. No time that was issued or received before is later.
@@ -43,9 +44,13 @@ impl HybridClock {
         Hlc(self.latest.load(Relaxed).max(self.clock.wall_micros()))
     }
 
-    /// Returns whether the latest issued or received time is at or after the wall clock.
-    pub fn is_ahead_of_wall_clock(&self) -> bool {
-        self.latest.load(Relaxed) >= self.clock.wall_micros()
+    /// Advances the clock to the time in a message without rows. That needs a confirmed wall clock: both clocks may be far
+    /// ahead, and this one would stay there after their correction.
+    pub fn follow(&self, received: Hlc) {
+        if self.clock.confirmed().is_some() {
+            // The heartbeats show if the other clock is too far ahead.
+            let _ = self.advance(received);
+        }
     }
 
     /// Advances the clock to a time that another node has issued. Returns `false` and does nothing if this time is too
@@ -83,11 +88,14 @@ mod tests {
     fn times_increase_although_the_wall_clock_is_set_back() {
         let wall_clock = Clock::simulated(NOW);
         let clock = HybridClock::new(wall_clock.clone(), Hlc(0));
-        assert_eq!([clock.next(), clock.next()], [Hlc(NOW), Hlc(NOW + 1)]);
+        assert_eq!(
+            [clock.next().expect("confirmed"), clock.next().expect("confirmed")],
+            [Hlc(NOW), Hlc(NOW + 1)]
+        );
         wall_clock.set_wall_time(5);
-        assert_eq!([clock.now(), clock.next()], [Hlc(NOW + 1), Hlc(NOW + 2)]);
+        assert_eq!([clock.now(), clock.next().expect("confirmed")], [Hlc(NOW + 1), Hlc(NOW + 2)]);
         wall_clock.set_wall_time(NOW + 9);
-        assert_eq!(clock.next(), Hlc(NOW + 9));
+        assert_eq!(clock.next().expect("confirmed"), Hlc(NOW + 9));
     }
 
     #[test]
@@ -97,7 +105,7 @@ mod tests {
         assert!(!clock.advance(Hlc(limit + 1)) && !clock.advance(Hlc(u64::MAX)));
         assert_eq!(clock.now(), Hlc(NOW));
         assert!(clock.advance(Hlc(limit)) && clock.advance(Hlc(5)));
-        assert_eq!(clock.next(), Hlc(limit + 1));
+        assert_eq!(clock.next().expect("confirmed"), Hlc(limit + 1));
         assert!(!clock.advance(Hlc(limit + 2)), "a clock that is wrong must not advance the others");
     }
 
@@ -108,7 +116,7 @@ mod tests {
         for ahead in [-20_000_000, -5, 0, 5, 20_000_000] {
             assert_eq!(clock.difference_to(Hlc(NOW.saturating_add_signed(ahead))), ahead);
         }
-        clock.next();
+        clock.next().expect("confirmed");
         wall_clock.set_wall_time(NOW - 60_000_000);
         let of_other = Hlc(NOW - 60_000_000);
         assert_eq!(clock.difference_to(of_other), -60_000_000, "this clock continues where it was");

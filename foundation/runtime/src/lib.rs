@@ -21,6 +21,7 @@ mod disk;
 mod entropy;
 pub mod fuzz_inputs;
 mod hybrid_clock;
+mod memory_limit;
 pub mod net;
 pub mod operator_files;
 pub mod panics;
@@ -45,7 +46,7 @@ pub mod watch {
 
 pub use allocator::{Allocator, configure_allocator, return_unused_memory};
 pub use buffer_pool::{BufferPool, PooledBuffer};
-pub use clock::{CLOCK_DIFFERENCE_MAX_US, CLOCK_TOLERANCE_US, Clock, TimeSource};
+pub use clock::{CLOCK_DIFFERENCE_MAX_US, CLOCK_TOLERANCE_US, Clock, ConfirmedTime, ExpiryTime, TimeSource};
 pub use disk::{
     BACKUP_FOLDER, CrashPoint, DirectoryLock, Disk, DiskError, DiskFault, DiskKeys, DiskOperation, DiskSpace,
     FaultEffect, FaultOccurrence, FaultParseError, File, FileId, KEY_FILES, LOCK_FILE, MasterKey,
@@ -53,6 +54,7 @@ pub use disk::{
 };
 pub use entropy::Entropy;
 pub use hybrid_clock::HybridClock;
+pub use memory_limit::memory_limit_bytes;
 
 /// Environment of a node: its clock, random numbers and disk.
 #[derive(Clone, Debug)]

@@ -81,10 +81,10 @@ async fn collect_range(link: &GroupLink, replica: Arc<Replica>) -> bool {
     let range = replica.id;
     let history_ms = node.settings.history_ms;
     let load_patience_ms = history_ms.max(MIN_LOAD_PATIENCE_MS);
-    let now_us = node.clock.expiry_micros();
+    let now_us = node.clock.expiry().micros();
     let now = node.clock.time_since_boot();
     // Timestamps do not show their age if they are ahead, or if no confirmed time has set them.
-    if node.latest() > now_us + runtime::CLOCK_DIFFERENCE_MAX_US || node.clock.confirmed_micros().is_none() {
+    if node.latest() > now_us + runtime::CLOCK_DIFFERENCE_MAX_US || node.clock.confirmed().is_none() {
         let max_age = Duration::from_millis(load_patience_ms.saturating_mul(MAX_HISTORY_FACTOR));
         node.timestamp_ages.lock().note(now, node.latest(), max_age);
     }

@@ -50,7 +50,7 @@ impl<'a> Committer<'a> {
             self.link.node.settings.splits.as_ref().map_or(u64::MAX, |it| it.range_bytes) as usize;
         let max_bytes =
             changes.new_keys.entry_bytes() + changes.filled.get(prefix).map_or(0, |keys| keys.bytes());
-        if max_bytes <= range_bytes || self.link.group.has_first_release() {
+        if max_bytes <= range_bytes {
             return Ok(Vec::new());
         }
         let mut limits = self.limits_of(prefix);

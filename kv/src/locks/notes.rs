@@ -107,8 +107,8 @@ pub(crate) enum LockAnswer {
     /// The transaction has all locks, except those at the ascending positions `refused` of the request.
     Granted {
         refused: Vec<u64>,
-        /// See `lock_fence.rs`. `None` if the leader has version 0.1.0.
-        generation: Option<u64>,
+        /// See `lock_fence.rs`.
+        generation: u64,
     },
     /// The transaction is queued. It should ask again when `behind` has ended.
     Waiting {
@@ -128,7 +128,7 @@ impl LockAnswer {
             LockAnswer::Granted { refused, generation } => {
                 out.u8(1);
                 out.list(refused, |out, position| out.varint(*position));
-                generation.iter().for_each(|generation| out.u64(*generation));
+                out.u64(*generation);
             }
             LockAnswer::Waiting { behind } => {
                 out.u8(2);
@@ -147,7 +147,7 @@ impl LockAnswer {
         let answer = match reader.u8(WHAT)? {
             1 => LockAnswer::Granted {
                 refused: reader.list(WHAT, |reader| reader.varint(WHAT))?,
-                generation: reader.u64(WHAT).ok(),
+                generation: reader.u64(WHAT)?,
             },
             2 => LockAnswer::Waiting { behind: reader.u128(WHAT)? },
             3 => LockAnswer::Deadlock,

@@ -166,7 +166,7 @@ impl LockTable {
             }
         }
         self.cancel_wait(id);
-        LockAnswer::Granted { refused, generation: Some(self.generation) }
+        LockAnswer::Granted { refused, generation: self.generation }
     }
 
     fn holds(&self, key: KeyHash, id: TransactionId, mode: LockMode) -> bool {

@@ -331,8 +331,8 @@ async fn ask_fenced(
         let asked_at = link.node.replica.newest();
         let (answer, leader_timestamp) = ask(link, request, wakeup).await?;
         if let (LockAnswer::Granted { generation, .. }, Some(fences)) = (&answer, LockFences::of(link)) {
-            if let Some(generation) = generation.filter(|_| needs_fence && *generation != fenced) {
-                Box::pin(fences.enter(generation)).await?;
+            if needs_fence && Some(*generation) != fenced {
+                Box::pin(fences.enter(*generation)).await?;
                 continue;
             }
             let mut state = state.lock();

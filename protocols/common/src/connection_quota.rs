@@ -17,7 +17,7 @@ use std::{
     },
 };
 
-use core_types::MemoryReservation;
+use core_types::{MemoryPool, MemoryReservation};
 use runtime::sync::{Mutex, MutexGuard};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
@@ -26,9 +26,12 @@ use crate::{
     deadline::{Deadline, after},
 };
 
-/// Limits the number of connections that several listeners have together. Clones share the limit.
+/// Memory that each part of the clients' memory gets even while the others have taken all, in bytes.
+const GUARANTEED_BYTES: usize = 4 << 20;
+
+/// Limits the number of connections that several listeners have together, and the memory of their clients. Clones share the limits.
 #[derive(Clone, Debug)]
-pub struct ConnectionQuota(Arc<Quota>);
+pub struct ConnectionQuota(Arc<Quota>, MemoryPool);
 
 #[derive(Debug)]
 struct Quota {
@@ -87,7 +90,26 @@ impl ConnectionQuota {
     /// Creates a quota of `max` connections.
     pub fn new(max: usize) -> ConnectionQuota {
         let connections = Arc::new(Semaphore::new(max));
-        ConnectionQuota(Arc::new(Quota { connections, pending: Mutex::default(), changed: Notify::new() }))
+        ConnectionQuota(
+            Arc::new(Quota { connections, pending: Mutex::default(), changed: Notify::new() }),
+            MemoryPool::default(),
+        )
+    }
+
+    /// Returns the quota with `memory` as the parent of all memory that its clients take.
+    #[must_use]
+    pub fn with_memory(self, memory: MemoryPool) -> ConnectionQuota {
+        ConnectionQuota(self.0, memory)
+    }
+
+    /// Returns the parent of all memory that the clients take.
+    pub fn memory(&self) -> &MemoryPool {
+        &self.1
+    }
+
+    /// Creates a pool for one kind of work, which takes at most `limit_bytes` of the clients' memory.
+    pub fn memory_part(&self, limit_bytes: usize) -> MemoryPool {
+        self.1.part(limit_bytes, GUARANTEED_BYTES)
     }
 
     /// Returns the permits for a new connection: one of the quota, and one of the listener. If none is free,

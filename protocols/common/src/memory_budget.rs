@@ -44,7 +44,12 @@ struct Shared {
 impl MemoryBudget {
     /// Creates a budget of `limit` bytes, all of them free.
     pub fn new(limit: usize) -> MemoryBudget {
-        let (pool, (before_login, sharers)) = (MemoryPool::new(limit), Default::default());
+        MemoryBudget::of(MemoryPool::new(limit))
+    }
+
+    /// Creates a budget that has all of `pool`.
+    pub(crate) fn of(pool: MemoryPool) -> MemoryBudget {
+        let (limit, (before_login, sharers)) = (pool.limit(), Default::default());
         let shared = Shared { users: MemoryShares::new(pool.clone()), pool, before_login, sharers, limit };
         MemoryBudget { shared: Arc::new(shared), of_user: OnceLock::new() }
     }

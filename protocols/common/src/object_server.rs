@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use api::{ObjectCaller, ObjectClient, Principal, Store};
-use core_types::{Error, MemoryPool, MemoryShares};
+use core_types::{Error, MemoryShares};
 use runtime::{compute::ComputeQueue, net::Listener};
 
 use crate::{
@@ -115,9 +115,10 @@ struct Settings {
 }
 
 impl ProtocolSettings for Settings {
-    fn create(self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
-        let memory = MemoryShares::new(MemoryPool::new(self.transfer_bytes));
-        Arc::new(Configured(*self, setup, memory))
+    fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
+        let memory = setup.quota.memory_part(self.transfer_bytes);
+        self.transfer_bytes = memory.limit();
+        Arc::new(Configured(*self, setup, MemoryShares::new(memory)))
     }
 }
 

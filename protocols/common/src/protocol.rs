@@ -48,6 +48,8 @@ type Configure = fn(&mut SettingsSection, NodeLimits) -> Result<Box<dyn Protocol
 pub struct NodeLimits {
     /// The setting `memory.budget_bytes`.
     pub memory_budget_bytes: usize,
+    /// The most that a protocol may take for [its state machine](ProtocolSettings::state_machine_bytes).
+    pub max_state_bytes: usize,
 }
 
 /// Valid settings of a protocol.
@@ -71,7 +73,7 @@ pub struct ProtocolSetup {
     pub entropy: Entropy,
     /// Says whether clients may or must use TLS.
     pub tls: TlsPolicy,
-    /// Connections that the clients of all protocols share.
+    /// Connections and memory that the clients of all protocols share.
     pub quota: ConnectionQuota,
     /// Host names that clients may use for this node, besides `localhost`.
     pub host_names: Vec<String>,
@@ -83,6 +85,13 @@ pub struct ProtocolSetup {
     pub max_temporary_files: usize,
     /// `true` if the node encrypts the files that it writes.
     pub is_encrypted: bool,
+}
+
+impl ProtocolSetup {
+    /// Returns the most memory for the watches of one protocol. They last as long as their sessions, so they must not borrow.
+    pub fn max_watch_bytes(&self) -> usize {
+        self.quota.memory().limit() / 8
+    }
 }
 
 /// The server of a protocol on one node.

@@ -97,7 +97,7 @@ async fn accept_connections(setup: ListenerSetup, server: Server) {
         tls,
         context: ListenerContext {
             protocol,
-            budget: Arc::new(MemoryBudget::new(limits.budget_bytes)),
+            budget: Arc::new(MemoryBudget::of(limits.quota.memory_part(limits.budget_bytes))),
             metrics: Arc::new(ConnectionMetrics::new(protocol)),
             users: Arc::default(),
             limits,

@@ -95,6 +95,7 @@ impl Settings {
 
     pub(crate) fn executor(&self) -> ExecutorSettings {
         ExecutorSettings {
+            long_work_memory: self.limits.quota.memory_part(crate::limits::LONG_WORK_BYTES),
             filtering: self.filtering,
             budget: FilteringBudget {
                 rows: self.filtering_rows,
@@ -125,8 +126,10 @@ impl Default for FilteringBudget {
     }
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct ExecutorSettings {
+    /// The memory of the requests that leave the threads of the connections.
+    pub(crate) long_work_memory: core_types::MemoryPool,
     /// Defines how a SELECT that needs `ALLOW FILTERING` is handled without this clause.
     pub(crate) filtering: Filtering,
     /// Limits for one SELECT under [`Filtering::Bounded`].

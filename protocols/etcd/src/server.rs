@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use api::{DecidingKeys, KeyInterval, ResourceName, Restoration, StateMachine, Store};
 use bytes::Bytes;
-use core_types::{MemoryPool, MemoryShares};
+use core_types::MemoryShares;
 use prost::Message;
 use protocol_common::{
     Authenticator, BoxFuture, DataBrowser, HttpClient, HttpRequest, HttpResponse, HttpService, ListenerSetup,
@@ -59,6 +59,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
 
 impl ProtocolSettings for Settings {
     fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
+        self.watch_bytes = self.watch_bytes.min(setup.max_watch_bytes());
         (self.tls, self.connections.quota, self.host_names) = (setup.tls, setup.quota, setup.host_names);
         Arc::new(create(*self, setup.clock, setup.entropy).1)
     }
@@ -166,7 +167,9 @@ impl EtcdServer {
         let EtcdServer { settings, entropy, keys, hub, deadlines, calls, proposals, .. } = self.clone();
         Arc::new(EtcdService {
             group: GroupClient::new(&store, GROUP, || ResourceName::Keys(KeyInterval::all())),
-            read_memory: MemoryShares::new(MemoryPool::new(settings.read_memory_bytes)),
+            read_memory: MemoryShares::new(
+                settings.connections.quota.memory_part(settings.read_memory_bytes),
+            ),
             store,
             keys,
             hub,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use core_types::{Error, MemoryPool, MemoryShares};
+use core_types::{Error, MemoryShares};
 use protocol_common::{
     BoxFuture, ConnectionLimits, DOWNLOAD_TIMEOUT_MS, Downloads, Inbox, ListenerSetup, OperationMetrics,
     ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup, ProtocolSpec, SettingsSection, Shutdown,
@@ -93,14 +93,15 @@ impl ProtocolServer for HdfsServer {
         let (name, is_web) = (settings.name, settings.name == WEB_NAME);
         let operations =
             if is_web { web::NAMES.to_vec() } else { [methods::NAMES, &transfers::NAMES].concat() };
+        let transfer_memory = setup.quota.memory_part(settings.transfer_bytes);
         let server = Arc::new(Server {
             name,
             store: host.store,
             authenticator: host.authenticator,
             setup: setup.clone(),
-            transfer_memory: MemoryShares::new(MemoryPool::new(settings.transfer_bytes)),
-            result_memory: MemoryShares::new(MemoryPool::new(settings.transfer_bytes / 2)),
-            downloads: Downloads::new(settings.transfer_bytes),
+            result_memory: MemoryShares::new(setup.quota.memory_part(settings.transfer_bytes / 2)),
+            downloads: Downloads::new(transfer_memory.limit()),
+            transfer_memory: MemoryShares::new(transfer_memory),
             uploads: Uploads::default(),
             min_block_bytes: settings.min_block_bytes,
             metrics: operations

@@ -32,11 +32,8 @@ pub(crate) struct ProducerMemory {
 }
 
 impl ProducerMemory {
-    pub(crate) fn new(limit_bytes: usize) -> ProducerMemory {
-        ProducerMemory {
-            shares: MemoryShares::new(MemoryPool::new(limit_bytes)),
-            partitions: Mutex::default(),
-        }
+    pub(crate) fn new(pool: MemoryPool) -> ProducerMemory {
+        ProducerMemory { shares: MemoryShares::new(pool), partitions: Mutex::default() }
     }
 
     /// Fails if the producer is new to the partition, and the share of its user is used up.
@@ -64,7 +61,8 @@ impl ProducerMemory {
     }
 
     /// Returns the memory of the producers that were idle for a day, or whose topic no longer `exists`.
-    pub(crate) fn remove_expired(&self, exists: impl Fn(u128) -> bool, now_ms: u64) {
+    pub(crate) fn remove_expired(&self, exists: impl Fn(u128) -> bool, now: runtime::ExpiryTime) {
+        let now_ms = now.millis();
         self.partitions.lock().retain(|(topic, _), producers| {
             producers.retain(|_, producer| now_ms.saturating_sub(producer.used_ms) < EXPIRY_MS);
             !producers.is_empty() && exists(*topic)
@@ -78,13 +76,13 @@ mod tests {
 
     #[test]
     fn one_user_leaves_room_for_the_producers_of_others() {
-        let memory = ProducerMemory::new(100 * PRODUCER_BYTES);
+        let memory = ProducerMemory::new(MemoryPool::new(100 * PRODUCER_BYTES));
         let admit = |user, topic, id| memory.admit(Some(user), ((topic, 0), id), 0).is_ok();
         assert_eq!((0..100).filter(|id| admit("ann", 1, *id)).count(), 75);
         assert!(admit("ann", 1, 0) && admit("bob", 2, 0) && !admit("ann", 2, 1));
-        memory.remove_expired(|topic| topic != 1, 0);
+        memory.remove_expired(|topic| topic != 1, runtime::Clock::simulated(0).expiry());
         assert!(admit("ann", 2, 1));
-        memory.remove_expired(|_| true, EXPIRY_MS);
+        memory.remove_expired(|_| true, runtime::Clock::simulated(EXPIRY_MS * 1000).expiry());
         assert!(memory.partitions.lock().is_empty());
     }
 }

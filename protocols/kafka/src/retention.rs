@@ -59,7 +59,7 @@ pub(crate) async fn run_retention(service: &Service) {
             continue;
         }
         service.traffic.remove_deleted(&topics);
-        service.producers.remove_expired(|id| topics.with_id(id).is_some(), service.clock.expiry_millis());
+        service.producers.remove_expired(|id| topics.with_id(id).is_some(), service.clock.expiry());
         service.coordinator.remove_expired(&topics, settings.offsets_retention_ms).await;
         service.coordinator.remove_expired_transactions().await;
         remove_ended_locks(service).await;

@@ -70,8 +70,10 @@ impl KafkaServer {
         clock: Clock,
         entropy: Entropy,
     ) -> KafkaServer {
-        let (groups, producers) =
-            (GroupStore::new(settings.state_bytes), Arc::new(ProducerMemory::new(settings.producer_bytes)));
+        let (groups, producers) = (
+            GroupStore::new(settings.state_bytes),
+            Arc::new(ProducerMemory::new(settings.connections.quota.memory_part(settings.producer_bytes))),
+        );
         KafkaServer {
             raft_group,
             settings,

@@ -117,6 +117,7 @@ impl Settings {
         )?;
         section.read("max_request_bytes", &mut settings.max_request_bytes, within(64 << 10, 100 << 20))?;
         section.read("state_bytes", &mut settings.state_bytes, within(64 << 10, usize::MAX))?;
+        settings.state_bytes = settings.state_bytes.min(node.max_state_bytes);
         section.read("producer_bytes", &mut settings.producer_bytes, within(64 << 10, usize::MAX))?;
         section.read("connections", &mut settings.connections.max_connections, within(1, 1_000_000))?;
         Ok(settings)

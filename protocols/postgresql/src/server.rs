@@ -48,7 +48,8 @@ impl ProtocolSettings for Settings {
     }
 
     fn create(self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
-        let mut engine = sql::Settings { max_temporary_files: setup.max_temporary_files, ..self.engine };
+        let (max_temporary_files, node_memory) = (setup.max_temporary_files, setup.quota.memory().clone());
+        let mut engine = sql::Settings { max_temporary_files, node_memory, ..self.engine };
         if !setup.disk.is_real() {
             // The files take memory too.
             engine.temporary_file_bytes = engine.temporary_file_bytes.min(engine.query_memory_bytes);

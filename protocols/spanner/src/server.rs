@@ -7,7 +7,7 @@ use std::{
 };
 
 use api::Store;
-use core_types::{Error, MemoryPool, MemoryShares};
+use core_types::{Error, MemoryShares};
 use protocol_common::{
     BoxFuture, ConnectionLimits, ListenerSetup, ProtocolHost, ProtocolServer, ProtocolSettings,
     ProtocolSetup, ProtocolSpec, SettingsSection, Shutdown, serve_http, within,
@@ -78,7 +78,9 @@ impl SpannerServer {
                 store,
                 clock: self.setup.clock.clone(),
                 entropy: self.setup.entropy.clone(),
-                memory: MemoryShares::new(MemoryPool::new(self.settings.transaction_memory_bytes)),
+                memory: MemoryShares::new(
+                    self.setup.quota.memory_part(self.settings.transaction_memory_bytes),
+                ),
                 pool: Default::default(),
                 sessions: Default::default(),
                 transactions: Default::default(),

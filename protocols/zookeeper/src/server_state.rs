@@ -136,11 +136,6 @@ impl ServerState {
         self.clock.wall_millis() as i64
     }
 
-    /// Returns the time by which znodes expire, in milliseconds since 1970. See [`runtime::Clock::expiry_micros`].
-    pub(crate) fn expiry_ms(&self) -> i64 {
-        self.clock.expiry_millis() as i64
-    }
-
     /// Returns the znodes that an entry needs and that are not in memory. `None` if there are none.
     pub(crate) fn znodes_to_load(&self, entry: &Transaction<'_>) -> Option<PrefetchList> {
         if self.is_fully_cached.load(Ordering::Relaxed) {

@@ -122,6 +122,7 @@ impl Settings {
         section.read("in_flight", &mut settings.in_flight, within(1, 100_000))?;
         section.read("watch_bytes", &mut settings.watch_bytes, within(64 << 10, 1 << 40))?;
         section.read("cache_bytes", &mut settings.cache_bytes, any_value)?;
+        settings.cache_bytes = settings.cache_bytes.min(node.max_state_bytes);
         section.read("expiry_check_ms", &mut settings.expiry_check_ms, within(10, 86_400_000))?;
         section.read("enforce_quota", &mut settings.enforce_quota, any_value)?;
         section.read("four_letter_words", &mut settings.four_letter_words, any_value)?;

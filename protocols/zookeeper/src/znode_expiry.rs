@@ -38,10 +38,11 @@ pub(crate) async fn run_expiry(service: Arc<Service>) {
 /// after which the search continues, or `None` at the end.
 pub(crate) fn expire_some(service: &Arc<Service>, previous: &str) -> Option<String> {
     let server = &service.server;
-    let time_ms = server.expiry_ms();
+    let now = server.clock.expiry();
+    let time_ms = now.millis() as i64;
     let (expired, store) = {
         let mut state = server.lock();
-        (state.replica.tree.find_expired(time_ms, previous, STEP), state.replica.tree.store().clone())
+        (state.replica.tree.find_expired(now, previous, STEP), state.replica.tree.store().clone())
     };
     expired.paths.iter().for_each(|path| propose_deletion(service, path, time_ms));
     if !expired.not_in_memory.is_empty() {

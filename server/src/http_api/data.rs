@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use api::Principal;
 use bytes::Bytes;
-use core_types::{Error, ErrorKind, MemoryPool, MemoryReservation, MemoryShares};
+use core_types::{Error, ErrorKind, MemoryReservation, MemoryShares};
 use http::{Method, header::CONTENT_LENGTH};
 use protocol_common::{
     DataBrowser, DataFuture, DataPage, DataRequest, HttpClient, HttpRequest, HttpResponse, ResponseHead,
@@ -164,8 +164,9 @@ impl DataModel {
         name: &'static str,
         browser: Arc<dyn DataBrowser>,
         threads: RuntimeHandle,
+        quota: &protocol_common::ConnectionQuota,
     ) -> DataModel {
-        DataModel { name, browser, threads, memory: MemoryShares::new(MemoryPool::new(MEMORY_BYTES)) }
+        DataModel { name, browser, threads, memory: MemoryShares::new(quota.memory_part(MEMORY_BYTES)) }
     }
 
     fn request(

@@ -24,9 +24,10 @@ pub(crate) fn divide(limit: u64, components: &mut ComponentSettings) {
     let chunk_files = (limit - own) / 8;
     components.node.objects.iter_mut().for_each(|objects| objects.max_open_files = chunk_files);
     components.max_temporary_files = (limit - own) / 8;
-    components.client_quota =
-        ConnectionQuota::new(limit - own - chunk_files - components.max_temporary_files);
-    components.http.quota = ConnectionQuota::new(HTTP_MAX.min(own / 8));
+    let memory = components.client_quota.memory().clone();
+    let quota = |max| ConnectionQuota::new(max).with_memory(memory.clone());
+    components.client_quota = quota(limit - own - chunk_files - components.max_temporary_files);
+    components.http.quota = quota(HTTP_MAX.min(own / 8));
     let tree = &mut components.node.tree;
     tree.max_open_files = tree.max_open_files.min(own / 4).max(1);
     let peers = &mut components.transport.max_inbound_connections;

@@ -326,7 +326,7 @@ fn data_api(parts: &NodeParts, host: &ProtocolHost, served: &[Protocol], tasks: 
         let Protocol::Client(index) = *protocol else { return None };
         let threads = parts.protocol_runtimes.get(index)?;
         let browser = threads.enter(|| parts.servers[index].data_browser(host.clone(), tasks.shutdown()))?;
-        Some(DataModel::new(protocol.name(), browser, threads.clone()))
+        Some(DataModel::new(protocol.name(), browser, threads.clone(), &parts.http.quota))
     });
     let listeners = served.iter().map(|protocol| (protocol.name(), parts.policy.tls(*protocol)));
     DataApi::new(models.collect(), listeners.collect(), parts.env.clone())

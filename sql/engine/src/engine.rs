@@ -35,6 +35,8 @@ const MAX_PARKED_THREADS: usize = 64;
 
 /// One step of a statement, such as a sort, spills beyond this part of the memory of all statements.
 const STEPS_PER_MEMORY: usize = 8;
+/// Memory that statements get even while other protocols have taken all, in bytes.
+const GUARANTEED_MEMORY_BYTES: usize = 16 << 20;
 
 /// Number of databases whose schema a node keeps in memory while no session uses it.
 const MAX_CACHED_SCHEMAS: usize = 64;
@@ -47,6 +49,8 @@ const MAX_CACHED_BYTES: usize = 2 * MAX_SCHEMA_BYTES;
 pub struct Settings {
     /// Memory that all statements and open transactions of a node may use together, in bytes. Default 1 GiB.
     pub query_memory_bytes: usize,
+    /// The pool of which that memory is a part.
+    pub node_memory: MemoryPool,
     /// Size that all temporary files of a node may have together, in bytes. Default 64 GiB.
     pub temporary_file_bytes: usize,
     /// Number of temporary files that a node may have at once. Default 1,024.
@@ -65,6 +69,7 @@ impl Default for Settings {
     fn default() -> Settings {
         Settings {
             query_memory_bytes: 1 << 30,
+            node_memory: MemoryPool::default(),
             temporary_file_bytes: 64 << 30,
             max_temporary_files: 1024,
             history_ms: 600_000,
@@ -124,6 +129,7 @@ impl SqlEngine {
             lock_fence: Some(LOCK_FENCE),
             ..kv::Settings::default()
         };
+        let memory = settings.node_memory.part(settings.query_memory_bytes, GUARANTEED_MEMORY_BYTES);
         let store = KvStore::new(clock.clone(), entropy.clone(), kv_settings);
         SqlEngine {
             activity: Arc::new(Activity::new(store.clone(), sql_time(clock.wall_micros()))),
@@ -132,7 +138,7 @@ impl SqlEngine {
             statistics: Arc::new(Statistics::new(clock.clone())),
             waiting_threads: Arc::new(ComputeQueue::new(MAX_WAITING_THREADS)),
             parked_threads: Arc::new(ComputeQueue::new(MAX_PARKED_THREADS)),
-            step_bytes: settings.query_memory_bytes / STEPS_PER_MEMORY,
+            step_bytes: memory.limit() / STEPS_PER_MEMORY,
             outbox_bytes: settings.outbox_bytes,
             max_connections: settings.max_connections,
             temporary_folder: Arc::new(TemporaryFolder::new(disk, entropy.clone())),
@@ -141,7 +147,7 @@ impl SqlEngine {
             max_parked_time: Duration::from_millis(settings.history_ms),
             clock,
             entropy,
-            memory: MemoryShares::new(MemoryPool::new(settings.query_memory_bytes)),
+            memory: MemoryShares::new(memory),
             sequences: Arc::default(),
             listeners: Arc::default(),
             exported_snapshots: ExportedSnapshots::default(),

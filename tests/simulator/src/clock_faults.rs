@@ -73,7 +73,11 @@ impl<N: SimulatedNode> Simulation<N> {
         for host in 0..self.hosts.len() {
             self.touch(host);
             let (id, clock) = (self.hosts[host].id, &self.hosts[host].clock);
-            let Some(node_us) = clock.confirmed_micros().filter(|_| self.hosts[host].node.is_some()) else {
+            let Some(node_us) = clock
+                .confirmed()
+                .map(runtime::ConfirmedTime::micros)
+                .filter(|_| self.hosts[host].node.is_some())
+            else {
                 continue;
             };
             let is_corrected = node_us.abs_diff(clock.system_micros()) > CLOCK_DIFFERENCE_MAX_US;

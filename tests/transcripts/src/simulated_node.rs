@@ -39,7 +39,8 @@ impl SimulatedNode {
             ..Default::default()
         };
         settings.state_machine_bytes.insert(OBJECTS_GROUP, node::OBJECT_INDEX_BYTES);
-        let limits = NodeLimits { memory_budget_bytes: settings.memory_budget_bytes };
+        let limits =
+            NodeLimits { memory_budget_bytes: settings.memory_budget_bytes, max_state_bytes: usize::MAX };
         let mut servers = Vec::new();
         for spec in protocols {
             let own =

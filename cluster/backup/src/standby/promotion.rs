@@ -64,7 +64,7 @@ impl Candidate {
         for node in self.description.nodes.keys() {
             match self.followers.get(node) {
                 None => obstacles.push(format!("node {node} has no follower")),
-                Some(follower) if follower.disk_format != node::DISK_FORMAT => {
+                Some(follower) if follower.disk_format < node::DISK_FORMAT => {
                     obstacles.push(format!(
                         "the follower of node {node} reads disk format {}",
                         follower.disk_format

@@ -20,7 +20,7 @@ use crate::{
 
 /// Returns a cluster with a node in each of `regions`, and each node in its own zone.
 fn nodes_in(regions: &str) -> CatalogState {
-    let mut state = CatalogState { version: VersionRange::BUILD.max, ..CatalogState::default() };
+    let mut state = CatalogState { version: api::VersionRange::BUILD.max, ..CatalogState::default() };
     regions.chars().for_each(|region| join(&mut state, region, None));
     state
 }
@@ -123,18 +123,6 @@ fn the_replacement_of_a_failed_node_gives_no_region_a_majority() {
     let on_first = partitions(&state).filter(|replicas| replicas.contains(&NodeId(1))).count();
     assert_eq!(targets(&[1]), vec!["abc"; on_first]);
     assert_eq!(targets(&[1, 2]), [""; 0]);
-}
-
-#[test]
-fn replicas_move_when_the_last_node_of_the_first_release_is_upgraded() {
-    let mut state = nodes_in("aaabbbccc");
-    state.version = VersionRange::BUILD.min;
-    create(&mut state, 9, None);
-    assert_eq!((settle(&mut state), voters(&state, &[])), (0, ["aaabb", "aaa"].map(String::from)));
-    assert!(partitions(&state).any(|replicas| regions(&state, replicas) != "abc"));
-    state.version = VersionRange::BUILD.max;
-    settle(&mut state);
-    assert!(partitions(&state).all(|replicas| regions(&state, replicas) == "abc"));
 }
 
 proptest! {

@@ -67,10 +67,10 @@ impl Partitions {
         }
         let state = log.state.compaction;
         let now_ms = self.context.env.clock.wall_millis();
-        let expiry_ms = self.context.env.clock.expiry_millis();
-        let target = log.compaction_target(policy, expiry_ms).unwrap_or(0);
+        let expiry = self.context.env.clock.expiry();
+        let target = log.compaction_target(policy, expiry).unwrap_or(0);
         // The state notes the wall clock, but tombstones must not go before the time for expiry has reached it.
-        let tombstone_ms = policy.tombstone_ms.saturating_add(now_ms.saturating_sub(expiry_ms));
+        let tombstone_ms = policy.tombstone_ms.saturating_add(now_ms.saturating_sub(expiry.millis()));
         let next = state.next(target, compacted, tombstone_ms, now_ms);
         let epoch = leadership.epoch;
         drop(log);

@@ -6,9 +6,10 @@
 //! A restored node also waits until the catalog is that of the new cluster, which has higher leader epochs. Otherwise a
 //! batch with an epoch of the old cluster could follow one with a new epoch.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
-use api::{ReplicaSet, Topic, Topics, on_completion};
+use api::{ReplicaSet, Topic, Topics};
+use catalog::CurrentCatalog;
 use core_types::{Error, GroupId, Lsn, NodeId, is_injected};
 use multi_raft::{
     replica::{Checkpoint, RaftReplica, ReplicaConfig, membership::Members},
@@ -18,34 +19,23 @@ use multi_raft::{
 
 use super::{Partition, Partitions};
 use crate::{
-    context::Event,
     partition_log::{PartitionLog, SharedLog},
     partition_state::ReplicaId,
     recovery::{RecoveredLogs, RecoveredPartition},
 };
 
-/// Time after which the catalog's leader is asked again.
-const RETRY_AFTER: Duration = Duration::from_millis(100);
-
 /// The partitions on the disk, while the node waits for the current catalog.
 pub(super) struct Opening {
     recovered: BTreeMap<ReplicaId, RecoveredPartition>,
-    /// `false` while neither the disk nor the catalog has partitions. The catalog's leader is not asked then.
+    /// `false` while neither the disk nor the catalog has partitions. Nothing is opened then.
     is_needed: bool,
-    /// Time of the next question to the catalog's leader. `None` while a question has no answer.
-    asks_at: Option<Duration>,
     /// Id that the catalog must have, if this node was restored.
     restored_cluster: Option<u128>,
 }
 
 impl Opening {
     pub(super) fn new(recovered: RecoveredLogs, restored_cluster: Option<u128>) -> Opening {
-        Opening {
-            is_needed: recovered.lsns.is_some(),
-            recovered: recovered.partitions,
-            asks_at: Some(Duration::ZERO),
-            restored_cluster,
-        }
+        Opening { is_needed: recovered.lsns.is_some(), recovered: recovered.partitions, restored_cluster }
     }
 
     pub(super) fn is_needed(&self) -> bool {
@@ -64,39 +54,35 @@ pub(super) struct Install {
 impl Partitions {
     /// Applies the changes of the topics. Returns false while the catalog is not current.
     pub(super) fn follow_catalog(&mut self) -> bool {
-        let Some(opening) = &mut self.opening else {
-            self.update_replicas(&mut BTreeMap::new());
-            return true;
-        };
-        opening.is_needed |= self.context.published.topics().partitions() > 0;
-        if !opening.is_needed {
-            self.waiters.drain(..).for_each(|waiter| waiter.complete(Ok(())));
-        } else if opening.restored_cluster.is_none_or(|id| id == self.context.published.cluster().id)
-            && opening
-                .asks_at
-                .take_if(|asks_at| *asks_at <= self.context.env.clock.time_since_boot())
-                .is_some()
-        {
-            let context = self.context.clone();
-            self.context
-                .catalog
-                .await_committed(on_completion(move |result| context.post(Event::CatalogAwaited(result))));
+        if let Some(opening) = &mut self.opening {
+            opening.is_needed |= self.context.published.topics().partitions() > 0;
+            if !opening.is_needed {
+                self.waiters.drain(..).for_each(|waiter| waiter.complete(Ok(())));
+                return false;
+            }
         }
-        false
+        let Ok(current) = self.context.published.current() else { return false };
+
+        let is_ready =
+            |opening: &mut Opening| opening.restored_cluster.is_none_or(|id| id == current.cluster().id);
+        match self.opening.take_if(is_ready) {
+            Some(mut opening) => {
+                // The partitions that remain in `opening` were deleted.
+                self.update_replicas(&current, &mut opening.recovered);
+                self.files.request_cleaning();
+            }
+            None if self.opening.is_some() => return false,
+            None => self.update_replicas(&current, &mut BTreeMap::new()),
+        }
+        true
     }
 
-    pub(super) fn on_catalog_awaited(&mut self, result: Result<(), Error>) {
-        if let Some(mut opening) = self.opening.take_if(|_| result.is_ok()) {
-            // The partitions that remain in `opening` were deleted.
-            self.update_replicas(&mut opening.recovered);
-            self.files.request_cleaning();
-        } else if let Some(opening) = &mut self.opening {
-            opening.asks_at = Some(self.context.env.clock.time_since_boot() + RETRY_AFTER);
-        }
-    }
-
-    fn update_replicas(&mut self, recovered: &mut BTreeMap<ReplicaId, RecoveredPartition>) {
-        let topics = self.context.published.topics();
+    fn update_replicas(
+        &mut self,
+        current: &CurrentCatalog,
+        recovered: &mut BTreeMap<ReplicaId, RecoveredPartition>,
+    ) {
+        let topics = current.topics().clone();
         if Arc::ptr_eq(&topics, &self.topics) {
             return;
         }

@@ -9,9 +9,9 @@ use api::{ReplicaSet, on_completion};
 use catalog::{
     CatalogCommand,
     move_timer::MoveTimer,
-    reconcile::{self, MembershipStep, ObservedGroup},
+    reconcile::{MembershipStep, ObservedGroup},
     replica_moves::{MoveAction, MoveStep},
-    replica_placement,
+    replica_placement::Movable,
 };
 use core_types::{GroupId, is_injected};
 use multi_raft::settings::InjectedBug;
@@ -49,8 +49,8 @@ enum LeaderStep {
 impl Partitions {
     /// Begins the moves that the cluster needs. Plans on another thread, because all partitions are visited.
     pub(super) fn plan_moves(&mut self) {
-        let cluster = self.context.published.cluster();
-        let topics = self.context.published.topics();
+        let Ok(current) = self.context.published.current() else { return };
+        let (cluster, topics) = (current.cluster(), current.topics().clone());
         if topics.partitions() == 0
             || !self.moves.timer.take_turn(&[cluster.clone(), topics.clone()], self.ticks)
         {
@@ -58,11 +58,7 @@ impl Partitions {
         }
         let catalog = self.context.catalog.clone();
         self.context.read_pool.submit(Box::new(move |ready| {
-            let steps = ready
-                .map(|()| {
-                    replica_placement::next_moves(&cluster, replica_placement::Movable::Partitions(&topics))
-                })
-                .unwrap_or_default();
+            let steps = ready.map(|()| current.next_moves(Movable::Partitions(&topics))).unwrap_or_default();
             if !steps.is_empty() {
                 catalog.propose_command(&CatalogCommand::MoveReplicas(steps), on_completion(drop));
             }
@@ -120,7 +116,8 @@ impl Partitions {
             ));
         }
         let live = self.live_nodes.iter().copied().chain([actual.leader]).collect();
-        let step = reconcile::next_step(&ReplicaSet::placement_of(&moves.target), &actual, &live)?;
+        let current = self.context.published.current().ok()?;
+        let step = current.next_member_step(&ReplicaSet::placement_of(&moves.target), &actual, &live)?;
         Some((epoch, LeaderStep::Change(step)))
     }
 }

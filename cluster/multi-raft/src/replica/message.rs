@@ -71,10 +71,9 @@ pub enum NodeFrame {
         /// Nonces of the last starts on the sender's disk, the current one first. If the receiver knows an earlier
         /// start with another nonce, the sender's disk was restored.
         lives: Vec<u64>,
-        /// The sender's node time, if it is confirmed. Nodes of release 0.1.0 cannot decode it.
+        /// The sender's node time, if it is confirmed.
         confirmed_micros: Option<u64>,
-        /// Level of the sender's disk. Nodes of release 0.1.0 can decode only the lowest one, and those of 0.2.0 all
-        /// but the highest.
+        /// Level of the sender's disk. Nodes of release 0.2.0 cannot decode the highest one.
         disk_level: DiskLevel,
         /// Typical time of a sync of the sender's disk, in milliseconds. The value 0 is left out of the frame, because
         /// nodes of release 0.2.0 cannot decode this field.

@@ -41,32 +41,22 @@ pub(crate) struct NodeReport {
     /// Nodes that have missed writes to rows, and get these rows from this node.
     pub(crate) owners_behind: BTreeSet<NodeId>,
     /// Chunks of objects that this node lacks.
-    #[serde(default)]
     pub(crate) chunks: objects::ChunkStatus,
     /// Number of the state machines and ranges that this node leads.
-    #[serde(default)]
     pub(crate) leaders: usize,
     /// `None` if the node keeps its data in memory.
-    #[serde(default)]
     pub(crate) disk: Option<DiskReport>,
     /// See [`crate::Settings::max_peers`].
-    #[serde(default)]
     pub(crate) max_peers: Option<usize>,
     /// The followers that are catching up, in the state machines and ranges that this node leads.
-    #[serde(default)]
     pub(crate) lagging: Vec<(GroupId, LagStatus)>,
     /// Time by which the system clock is ahead of the node time, in microseconds.
-    #[serde(default)]
     pub(crate) system_clock_ahead_us: i64,
     /// `true` if no majority of the catalog's voters has agreed on the time since the start of this node.
-    #[serde(default)]
     pub(crate) is_time_unconfirmed: bool,
     /// See [`NodeStatus::relays`].
-    #[serde(default)]
     pub(crate) relays: BTreeMap<NodeId, NodeId>,
-    #[serde(default)]
     pub(crate) damaged: Vec<DamagedFile>,
-    #[serde(default)]
     pub(crate) sizes: DataSizes,
     #[serde(default)]
     pub(crate) unnamed: crate::UnnamedPlaces,
@@ -119,11 +109,8 @@ pub(crate) struct ReplicaReport {
     /// `true` if the replica has applied all entries that were committed before the census.
     pub(crate) is_current: bool,
     pub(crate) is_corrupt: bool,
-    #[serde(default)]
     pub(crate) halted_before: Option<u64>,
-    #[serde(default)]
     pub(crate) problem: Option<String>,
-    #[serde(default)]
     pub(crate) warning: Option<String>,
     pub(crate) applied_index: u64,
     pub(crate) members: Placement,
@@ -279,7 +266,7 @@ impl Reporter {
         let cluster = self.context.published.cluster();
         NodeReport {
             system_clock_ahead_us: clock.system_micros().wrapping_sub(clock.wall_micros()).cast_signed(),
-            is_time_unconfirmed: clock.confirmed_micros().is_none(),
+            is_time_unconfirmed: clock.confirmed().is_none(),
             lagging: all.flat_map(|it| it.lagging.iter().map(|lag| (it.group, *lag))).collect(),
             leaders: status.groups.iter().chain(&status.ranges).filter(is_led).count(),
             disk: None,

@@ -11,11 +11,11 @@ use std::sync::{
 
 use api::{CATALOG_GROUP, Cluster, NodeState, ReplicaSet, on_completion};
 use catalog::{
-    CatalogCommand,
+    CatalogCommand, CurrentCatalog,
     move_timer::MoveTimer,
-    reconcile::{self, MembershipStep, ObservedGroup},
+    reconcile::{MembershipStep, ObservedGroup},
     replica_moves::{MoveAction, MoveStep, awaits_survivor},
-    replica_placement::{Movable, next_moves},
+    replica_placement::Movable,
 };
 use core_types::{Error, GroupId, NodeId};
 use multi_raft::replica::RaftReplica;
@@ -62,6 +62,7 @@ impl EventLoop {
         if self.ranges.known.is_empty() {
             return;
         }
+        let current = self.context.published.current().expect("only a current catalog opens ranges");
         let mut unconfirmed = Vec::new();
         let mut reports = Vec::new();
         for (&id, replica) in &mut self.groups {
@@ -77,7 +78,7 @@ impl EventLoop {
                 }
                 Some(_) if !replica.is_changing() && (range.is_moving() || !is_staying) => {
                     self.driver.touch(id);
-                    lead(replica, range, &cluster, is_staying)
+                    lead(replica, range, &current, is_staying)
                 }
                 None if is_preferred && !replica.is_leader() => {
                     self.driver.touch(id);
@@ -97,7 +98,7 @@ impl EventLoop {
             self.ranges.catalog.propose_command(&CatalogCommand::MoveReplicas(reports), on_completion(drop));
         }
         if is_round && self.groups.get(&CATALOG_GROUP).is_some_and(RaftReplica::is_leader) {
-            self.plan_range_moves(cluster);
+            self.plan_range_moves(current);
         }
     }
 
@@ -141,14 +142,14 @@ impl EventLoop {
     }
 
     /// Begins the moves that the cluster needs. Plans on another thread, because all ranges are compared.
-    fn plan_range_moves(&mut self, cluster: Arc<Cluster>) {
+    fn plan_range_moves(&mut self, current: CurrentCatalog) {
         let RangeMoves { ticks, timer, .. } = &mut self.ranges.moves;
-        if !timer.take_turn(&[cluster.clone() as _], *ticks) {
+        if !timer.take_turn(&[current.cluster().clone() as _], *ticks) {
             return;
         }
         let catalog = self.ranges.catalog.clone();
         self.context.read_pool.submit(Box::new(move |ready| {
-            let steps = ready.map(|()| next_moves(&cluster, Movable::Ranges)).unwrap_or_default();
+            let steps = ready.map(|()| current.next_moves(Movable::Ranges)).unwrap_or_default();
             if !steps.is_empty() {
                 catalog.propose_command(&CatalogCommand::MoveReplicas(steps), on_completion(drop));
             }
@@ -175,10 +176,11 @@ fn step_of(range: &ReplicaSet, position: usize, action: MoveAction) -> MoveStep 
 fn lead(
     replica: &mut RaftReplica,
     range: &ReplicaSet,
-    cluster: &Cluster,
+    current: &CurrentCatalog,
     is_staying: bool,
 ) -> Option<MoveAction> {
-    let status = replica.status();
+    assert!(replica.is_leader() && !replica.is_changing());
+    let (cluster, status) = (current.cluster(), replica.status());
     let wanted = ReplicaSet::placement_of(range.wanted());
     let actual = ObservedGroup::new(&status, cluster.local);
     let live = cluster.live_nodes.keys().copied().chain([cluster.local]).collect();
@@ -192,6 +194,6 @@ fn lead(
     let successor =
         actual.voters.intersection(&actual.caught_up).copied().find(can_lead).filter(|_| !is_staying);
     let transfer = successor.map(|to| MembershipStep::Transfer { to });
-    transfer.or_else(|| reconcile::next_step(&wanted, &actual, &live))?.execute(replica);
+    transfer.or_else(|| current.next_member_step(&wanted, &actual, &live))?.execute(replica);
     None
 }

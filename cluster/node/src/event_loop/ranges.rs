@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, mem, sync::Arc};
 
 use api::{RangeMachines, RangeStore, ReplicaSet, on_completion};
-use catalog::{CommandProposer, replica_moves::survivor_of};
+use catalog::{CommandProposer, CurrentCatalog, replica_moves::survivor_of};
 use core_types::{Error, GroupId, Lsn, NodeId};
 use lsm::TableStore;
 use multi_raft::{
@@ -59,12 +59,11 @@ impl Ranges {
 impl EventLoop {
     /// Applies the changes of the ranges in the catalog, once it is current.
     pub(super) fn follow_ranges(&mut self) {
-        let ranges = self.context.published.cluster().ranges.clone();
-        match &self.ranges.unopened {
-            Some(recovered) if ranges.is_empty() && recovered.is_empty() => {}
-            Some(_) => self.confirm_catalog(Vec::new()),
-            None if Arc::ptr_eq(&ranges, &self.ranges.known) => {}
-            None => self.update_replicas(ranges, BTreeMap::new()),
+        let Ok(current) = self.context.published.current() else { return };
+        match self.ranges.unopened.take() {
+            Some(recovered) => self.update_replicas(&current, recovered),
+            None if Arc::ptr_eq(&current.cluster().ranges, &self.ranges.known) => {}
+            None => self.update_replicas(&current, BTreeMap::new()),
         }
     }
 
@@ -86,31 +85,34 @@ impl EventLoop {
         }
     }
 
-    /// Asks the catalog's leader whether the catalog is current. `terms` has the replicas that lead now.
+    /// Passes a barrier of the catalog for the replicas that have begun to lead these terms.
     pub(super) fn confirm_catalog(&mut self, terms: Vec<(GroupId, u64)>) {
         if !mem::replace(&mut self.ranges.is_confirming, true) {
             let context = self.context.clone();
-            let post = move |result: Result<(), Error>| {
-                context.post(Event::CatalogConfirmed(result.ok().map(|()| terms)))
+            let post = move |result: Result<CurrentCatalog, Error>| {
+                context.post(Event::CatalogConfirmed(result.ok().map(|_| terms)))
             };
             self.ranges.catalog.await_committed(on_completion(post));
         }
     }
 
-    /// Opens and removes replicas after [`EventLoop::confirm_catalog`] has succeeded. After a failure, the next tick asks again.
+    /// Opens and removes replicas after a barrier of the catalog. After a failure, the next tick asks again.
     pub(super) fn on_catalog_confirmed(&mut self, terms: Option<Vec<(GroupId, u64)>>) {
         self.ranges.is_confirming = false;
         let Some(terms) = terms else { return };
         self.ranges.confirmed_terms.extend(terms);
-        let recovered = self.ranges.unopened.take().unwrap_or_default();
-        self.update_replicas(self.context.published.cluster().ranges.clone(), recovered);
+        self.follow_ranges();
+        assert!(self.ranges.unopened.is_none(), "a barrier makes the catalog current");
     }
 
     fn update_replicas(
         &mut self,
-        ranges: Arc<[ReplicaSet]>,
+        current: &CurrentCatalog,
         mut recovered: BTreeMap<GroupId, RecoveredReplica>,
     ) {
+        let ranges = current.cluster().ranges.clone();
+        assert!(ranges.len() >= self.ranges.known.len(), "a current catalog never loses a range");
+
         let local = self.context.published.local;
         let id_of = |range: &ReplicaSet| Some(replica_id(range.group, range.added_by(local)?));
         let wanted = BTreeMap::from_iter(ranges.iter().filter_map(|range| Some((id_of(range)?, range))));

@@ -50,7 +50,7 @@ pub(super) fn node_with_newer_catalog(census: &Census) -> Option<NodeId> {
     found.map(|(id, _)| *id).filter(|_| !census.is_catalog_current)
 }
 
-/// Asks `node` for the health. Nodes of release 0.1.0 answer with an error.
+/// Asks `node` for the health.
 pub(super) fn ask(
     local: &Reporter,
     node: NodeId,

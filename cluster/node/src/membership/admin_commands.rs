@@ -95,12 +95,7 @@ impl Node {
             }
             AdminCommand::Decommission(ids) => decommission(&self.store().catalog.cluster(), &ids)?,
             AdminCommand::AcceptLostRanges(RangeStore::Sql) => Some(CatalogCommand::AcceptLostRanges),
-            AdminCommand::AcceptLostRanges(store @ RangeStore::Objects) => {
-                self.store().catalog_barrier().await?;
-                // Nodes of release 0.1.0 do not know this command, and their clusters have no such ranges.
-                let has_ranges = self.store().catalog.cluster().ranges.iter().any(|range| store.has(range));
-                has_ranges.then_some(CatalogCommand::AcceptLostObjects)
-            }
+            AdminCommand::AcceptLostRanges(RangeStore::Objects) => Some(CatalogCommand::AcceptLostObjects),
             AdminCommand::AcceptLoss(name) => {
                 self.store().catalog_barrier().await?;
                 let schema = self.store().catalog.schema();

@@ -20,11 +20,11 @@ use std::{
     time::Duration,
 };
 
-use api::{CATALOG_GROUP, Cluster, GroupDescriptor, NodeDescriptor, NodeState, Schema};
+use api::{CATALOG_GROUP, GroupDescriptor, NodeDescriptor, NodeState};
 use catalog::{
-    CatalogCommand, CommandProposer,
+    CatalogCommand, CommandProposer, CurrentCatalog,
     join::{self, JoinRequest},
-    reconcile::{self, MembershipStep},
+    reconcile::{MembershipStep, ObservedGroup},
 };
 use core_types::{Error, ErrorKind, GroupId, NodeId};
 use multi_raft::wal_records::BOOTSTRAP_INDEX;
@@ -66,9 +66,8 @@ impl Node {
             }
             log_error(registered, "cannot register this node in the catalog");
         }
-        let cluster = self.store().catalog.cluster();
-        let schema = self.store().catalog.schema();
-        let mut command = next_command((&cluster, &schema), &status, names);
+        let Ok(current) = self.node_core.context.published.current() else { return Ok(status) };
+        let mut command = next_command(&current, &status, names);
         if command.is_none() {
             let removal = next_removal(&self.node_core.context, &status);
             command = runtime::time::timeout(STEP_LIMIT, removal).await.flatten();
@@ -80,40 +79,32 @@ impl Node {
                 "the catalog has rejected a command",
             );
         }
-        self.node_core.create_groups();
-        for group in status.groups.iter().filter(|group| group.is_leader && group.outgoing_voters.is_empty())
-        {
-            match self.confirmed_step(group, &status).await {
-                Some(MembershipStep::Members { voters, learners }) => {
-                    let changed = self.change_members(group.group, Members { voters, learners });
-                    log_error(
-                        runtime::time::timeout(STEP_LIMIT, changed).await,
-                        "cannot change the members of a Raft group",
-                    );
-                }
-                Some(MembershipStep::Transfer { to }) => {
-                    let transferred = self.transfer_leadership(group.group, to);
-                    log_error(
-                        runtime::time::timeout(STEP_LIMIT, transferred).await,
-                        "cannot transfer the leadership of a Raft group",
-                    );
-                }
-                None => {}
-            }
+        self.node_core.create_groups(&current);
+        if !member_steps(&current, &status).is_empty() {
+            self.change_led_groups(&status).await;
         }
         Ok(status)
     }
 
-    /// Returns the next membership change for a Raft group that this node leads. Before it reduces the number of voters, it
-    /// waits for the current catalog. After a restart, this node's copy of the catalog can describe a smaller cluster.
-    async fn confirmed_step(&self, group: &ReplicaStatus, status: &NodeStatus) -> Option<MembershipStep> {
-        let step = || next_step(&self.store().catalog.cluster(), group, status);
-        match step()? {
-            MembershipStep::Members { voters, .. } if voters.len() < group.members.voters.len() => {
-                runtime::time::timeout(STEP_LIMIT, self.store().catalog_barrier()).await?.ok()?;
-                step()
-            }
-            step => Some(step),
+    /// Takes the next step in each group that this node leads, after a barrier. A leader that lags behind the catalog would
+    /// otherwise undo the steps of its predecessor.
+    async fn change_led_groups(&self, status: &NodeStatus) {
+        let barrier = api::future_of(|done| self.node_core.catalog.await_committed(done));
+        let Some(Ok(current)) = runtime::time::timeout(STEP_LIMIT, barrier).await else { return };
+
+        for (group, step) in member_steps(&current, status) {
+            let (change, what) = match step {
+                MembershipStep::Members { voters, learners } => {
+                    assert!(!voters.is_empty(), "a group without voters could never change again");
+                    let change = self.change_members(group, Members { voters, learners });
+                    (change, "cannot change the members of a Raft group")
+                }
+                MembershipStep::Transfer { to } => {
+                    assert_ne!(to, current.cluster().local);
+                    (self.transfer_leadership(group, to), "cannot transfer the leadership of a Raft group")
+                }
+            };
+            log_error(runtime::time::timeout(STEP_LIMIT, change).await, what);
         }
     }
 
@@ -165,7 +156,7 @@ impl Node {
     pub async fn wait_for_current_schema(&self) -> bool {
         let context = &self.node_core.context;
         let began = context.clock.time_since_boot();
-        while context.tables.check_schema().is_err() {
+        while context.published.require_current().is_err() {
             let waited = context.clock.time_since_boot() - began;
             let is_hopeless = waited >= FIRST_CONTACT_LIMIT && self.store().is_cut_off_from(CATALOG_GROUP);
             if waited >= SCHEMA_LIMIT || is_hopeless {
@@ -233,13 +224,11 @@ impl NodeCore {
     }
 
     /// Creates the groups that do not exist yet and whose creator is this node.
-    pub(crate) fn create_groups(&self) {
-        // Until this node has the current catalog, it may not know that it was removed and that another node creates
-        // the groups.
-        if self.context.tables.check_schema().is_err() {
-            return;
-        }
-        let cluster = self.context.published.cluster();
+    ///
+    /// An older catalog may not show that this node was removed, and that another one creates the groups.
+    pub(crate) fn create_groups(&self, current: &CurrentCatalog) {
+        let cluster = current.cluster();
+        assert_eq!(cluster.local, self.identity.node);
         for group in cluster.groups.iter().filter(|group| group.creator == Some(cluster.local)) {
             self.context.post(Event::CreateGroup { group: group.id });
         }
@@ -250,10 +239,12 @@ impl NodeCore {
 /// created. All other commands come from the catalog's leader, and groups that the catalog does not contain yet come
 /// first. [`next_removal`] may remove a node only if there is no such command.
 pub(crate) fn next_command(
-    (cluster, schema): (&Cluster, &Schema),
+    current: &CurrentCatalog,
     node_status: &NodeStatus,
     names: &BTreeMap<GroupId, &str>,
 ) -> Option<CatalogCommand> {
+    let cluster = current.cluster();
+
     // The first entry of a new group is applied only after the WAL contains the group durably.
     let exists = |id: GroupId| {
         let has_entry = |group: &ReplicaStatus| group.group == id && group.applied_index > BOOTSTRAP_INDEX;
@@ -278,13 +269,20 @@ pub(crate) fn next_command(
         let creator = (group.last_index == 0).then_some(cluster.local);
         return Some(CatalogCommand::DefineGroup { id: group.group, name, creator });
     }
-    reconcile::next_command(cluster, schema)
+    current.next_command()
 }
 
-fn next_step(cluster: &Cluster, group: &ReplicaStatus, node_status: &NodeStatus) -> Option<MembershipStep> {
-    let wanted = cluster.groups.iter().find(|known| known.id == group.group)?;
-    let local = cluster.local;
+/// Returns the next step of each group that this node leads, and whose members are not changing already.
+fn member_steps(current: &CurrentCatalog, node_status: &NodeStatus) -> Vec<(GroupId, MembershipStep)> {
+    let cluster = current.cluster();
     let alive = node_status.peers.iter().filter(|peer| peer.alive).map(|peer| peer.node);
-    let live: BTreeSet<NodeId> = alive.chain([local]).collect();
-    reconcile::next_step(&wanted.placement, &reconcile::ObservedGroup::new(group, local), &live)
+    let live: BTreeSet<NodeId> = alive.chain([cluster.local]).collect();
+
+    let step_of = |group: &ReplicaStatus| {
+        let wanted = cluster.groups.iter().find(|known| known.id == group.group)?;
+        let actual = ObservedGroup::new(group, cluster.local);
+        Some((group.group, current.next_member_step(&wanted.placement, &actual, &live)?))
+    };
+    let led = node_status.groups.iter().filter(|group| group.is_leader && group.outgoing_voters.is_empty());
+    led.filter_map(step_of).collect()
 }

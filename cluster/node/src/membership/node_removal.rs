@@ -10,7 +10,7 @@
 
 use std::collections::BTreeSet;
 
-use api::{Cluster, NodeState, Schema, VersionRange, future_of};
+use api::{Cluster, NodeState, Schema, future_of};
 use catalog::CatalogCommand;
 use core_types::{Error, NodeId};
 
@@ -32,9 +32,6 @@ pub(crate) fn decommission(cluster: &Cluster, ids: &[NodeId]) -> Result<Option<C
     match active[..] {
         [] => Ok(None),
         [id] => Ok(Some(CatalogCommand::SetNodeState { id, state: NodeState::Decommissioning })),
-        _ if cluster.version < VersionRange::AFTER_FIRST_RELEASE => {
-            Err(Error::invalid("until all nodes are upgraded, decommission one node at a time"))
-        }
         _ => Ok(Some(CatalogCommand::DecommissionNodes(active))),
     }
 }
@@ -82,8 +79,8 @@ pub(crate) fn remove(
 /// catalog. `node_status` is the latest status of this node.
 pub(crate) async fn next_removal(context: &NodeContext, node_status: &NodeStatus) -> Option<CatalogCommand> {
     let find = |node_status: &NodeStatus| {
-        let published = &context.published;
-        node_without_data(&published.cluster(), &published.schema(), node_status)
+        let current = context.published.current().ok()?;
+        node_without_data(current.cluster(), current.schema(), node_status)
     };
     // Usually, there is no such node, and idle groups need not wake up.
     find(node_status)?;

@@ -147,7 +147,7 @@ impl RunningAttempt<'_> {
             let cause = Error::busy("too few nodes can take part: a restored cluster would have no majority");
             return Err(PointFailure { node: None, cause });
         }
-        if context.clock.confirmed_micros().is_none() {
+        if context.clock.confirmed().is_none() {
             return Err(PointFailure {
                 node: None,
                 cause: Error::busy("the clocks of the nodes do not agree"),

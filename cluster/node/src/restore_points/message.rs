@@ -53,8 +53,7 @@ pub struct UploadStatus {
     pub last_complete_ms: Option<u64>,
     /// `true` once the target has a point that was made under the current schedule.
     pub has_new_point: bool,
-    /// Release 0.1.0 does not send this.
-    #[serde(default)]
+    /// What the node knows of the standby.
     pub standby: StandbyStatus,
     /// Size of this node's files in the target, for all restore points together, in bytes.
     #[serde(default)]

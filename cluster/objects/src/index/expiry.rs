@@ -99,10 +99,10 @@ fn expired_versions(
     entry: &Entry,
 ) -> IndexResult<Vec<Option<VersionId>>> {
     let newest = &entry.newest.version;
-    let now_us = transaction.expiry_us;
+    let now = transaction.expiry;
     let older = records::older_versions(key);
-    let is_old = is_due(now_us, newest.modified_us, rule.days)
-        || rule.from_us.is_some_and(|from_us| from_us <= now_us);
+    let is_old = is_due(now, newest.modified_us, rule.days)
+        || rule.from_us.is_some_and(|from_us| from_us <= now.micros());
     let mut expired = Vec::new();
     if newest.is_delete_marker && (rule.removes_markers || is_old) && !transaction.has_any(&older, &[])? {
         expired.push(Some(newest.id));
@@ -113,9 +113,9 @@ fn expired_versions(
     for found in older.into_iter().flatten() {
         let version = decode::<StoredVersion>(&found?.1)?.version;
         if newer >= rule.kept_versions
-            && is_due(now_us, replaced_us, rule.noncurrent_days)
+            && is_due(now, replaced_us, rule.noncurrent_days)
             && selects(rule, &version)
-            && version.description.lock.allows_removal(now_us, false)
+            && version.description.lock.allows_removal(now.micros(), false)
         {
             expired.push(Some(version.id));
         }
@@ -147,7 +147,7 @@ fn expire_uploads(
             return Ok(None);
         }
         next = Some([&key[..], &[0]].concat());
-        if is_due(transaction.expiry_us, upload.created_us, rule.upload_days) {
+        if is_due(transaction.expiry, upload.created_us, rule.upload_days) {
             uploads::abort(transaction, bucket.root, &upload.key, upload.id)?;
             break;
         }
@@ -155,8 +155,8 @@ fn expire_uploads(
     Ok(next)
 }
 
-fn is_due(now_us: u64, since_us: u64, days: Option<u32>) -> bool {
-    days.is_some_and(|days| now_us / DAY_US > since_us / DAY_US + u64::from(days))
+fn is_due(now: runtime::ExpiryTime, since_us: u64, days: Option<u32>) -> bool {
+    days.is_some_and(|days| now.micros() / DAY_US > since_us / DAY_US + u64::from(days))
 }
 
 fn selects(rule: &ExpiryRule, version: &ObjectVersion) -> bool {

@@ -89,7 +89,7 @@ pub(super) struct Inputs {
     pub(super) state: Arc<IndexState>,
     pub(super) caller: Arc<ObjectCaller>,
     pub(super) now_us: u64,
-    pub(super) expiry_us: u64,
+    pub(super) expiry: runtime::ExpiryTime,
     /// See [`IndexState::reserve_ids`].
     pub(super) first_id: u64,
     /// `true` if new contents should go to all ranges, and not only to the one with the latest ids.
@@ -113,8 +113,8 @@ pub(crate) struct IndexTransaction {
     pub(super) uses_time: Cell<bool>,
     /// `true` if the purpose of the transaction is a deletion. A full disk then accepts all its writes.
     pub(super) is_deletion: bool,
-    /// Time by which versions, uploads and locks expire: see [`runtime::Clock::expiry_micros`].
-    pub(crate) expiry_us: u64,
+    /// Time by which versions, uploads and locks expire.
+    pub(crate) expiry: runtime::ExpiryTime,
     /// The descriptions of the changes of buckets, which the audit log gets after the commit.
     pub(super) audited: Vec<String>,
 }
@@ -129,7 +129,7 @@ pub(super) fn decode<T: DeserializeOwned>(value: &[u8]) -> IndexResult<T> {
 impl IndexTransaction {
     /// Creates a transaction. The caller must call [`IndexTransaction::find_metadata`] first.
     pub(super) fn new(kv: KvTransaction, tier: ReadTier, inputs: Inputs) -> IndexTransaction {
-        let Inputs { state, caller, now_us, expiry_us, first_id, spreads_contents } = inputs;
+        let Inputs { state, caller, now_us, expiry, first_id, spreads_contents } = inputs;
         IndexTransaction {
             kv,
             tier,
@@ -142,7 +142,7 @@ impl IndexTransaction {
             is_migrated: false,
             uses_time: Cell::new(false),
             is_deletion: false,
-            expiry_us,
+            expiry,
             audited: Vec::new(),
         }
     }

@@ -106,8 +106,8 @@ pub(crate) fn abort(
 /// Aborts an upload whose lifetime has ended. Returns whether there was one.
 pub(crate) fn abort_expired(transaction: &mut IndexTransaction) -> IndexResult<bool> {
     let first = transaction.records::<(u128, String, UploadId)>(records::UPLOAD_EXPIRIES, &[], 1)?.pop();
-    let due =
-        first.filter(|(key, _)| key[..] < records::upload_expiry(transaction.expiry_us, UploadId(0))[..]);
+    let due = first
+        .filter(|(key, _)| key[..] < records::upload_expiry(transaction.expiry.micros(), UploadId(0))[..]);
     let Some((expiry, (root, key, id))) = due else { return Ok(false) };
     // The upload is missing if its range was lost.
     if transaction.get::<MultipartUpload>(&records::upload(root, &key, id))?.is_none() {

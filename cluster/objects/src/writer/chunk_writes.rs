@@ -11,7 +11,7 @@ mod answers;
 
 use std::{collections::VecDeque, sync::Arc};
 
-use api::{ReplicaSet, VersionRange};
+use api::ReplicaSet;
 use chunks::{BlockWriter, CHUNK_BLOCKS, ChunkId, TRANSFER_BLOCKS};
 use core_types::{Error, NodeId, is_injected};
 use futures_util::future::join_all;
@@ -129,9 +129,7 @@ impl ChunkWrites {
         if let Some(sending) = &mut self.sending {
             sending.recv().await;
         }
-        // Nodes of release 0.1.0 refuse blocks while they write earlier ones.
-        let may_overlap = self.context.cluster().version >= VersionRange::AFTER_FIRST_RELEASE;
-        self.await_answers(if may_overlap { MAX_IN_FLIGHT - 1 } else { 0 }).await?;
+        self.await_answers(MAX_IN_FLIGHT - 1).await?;
         if self.chunks.last().is_none_or(|chunk| chunk.next_block.is_none()) {
             self.await_sent().await?;
             self.begin_chunk().await?;

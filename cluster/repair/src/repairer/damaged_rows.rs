@@ -107,7 +107,7 @@ impl Repairer {
 impl RowRepair {
     async fn run(&self) -> Result<(), RowRepairError> {
         let context = &self.repairer.context;
-        context.check_schema()?;
+        context.published.require_current()?;
         let info = context.table_info(self.table)?;
         match info.index_of {
             _ if self.tokens.is_empty() => return Ok(()),

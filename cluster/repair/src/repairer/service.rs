@@ -200,7 +200,7 @@ impl Repairer {
         let on_timer = move || {
             let Some(catalog) = repairer.upgrade().map(|repairer| repairer.catalog.clone()) else { return };
             catalog.await_committed(on_completion(move |confirmed| {
-                if let (Ok(()), Some(repairer)) = (confirmed, repairer.upgrade()) {
+                if let (Ok(_), Some(repairer)) = (confirmed, repairer.upgrade()) {
                     repairer.raise_floor(table, ring_version, floor);
                 }
             }));

@@ -83,7 +83,7 @@ impl TablesHandle {
         let bytes = parts.iter().map(Mutation::memory_bytes).sum::<usize>();
         let reservation = self.context.admit(2 * bytes)?;
         let entries = self.context.index_entries_of(&parts, EntryOrigin::NewWrite)?;
-        let time = self.context.next_timestamp(&self.log);
+        let time = self.context.timestamps.next(&self.log);
         let id = BatchId { time, coordinator: self.local, owners };
         let record = id.record_of(&parts);
         let schema = planned_schema(&self.context, rings, self.context.hybrid_now());

@@ -225,7 +225,7 @@ impl BatchSearch {
 
     fn read_page(&mut self) -> Result<Vec<BatchRecord>, Error> {
         // Without the current schema, this node could take a new table for a dropped one.
-        self.context.check_schema()?;
+        self.context.published.require_current()?;
         let slice = Slice { from: self.start.clone(), to: Some(self.end.clone()) };
         let spec = ReadSpec {
             selection: Selection::Partition { key: Bytes::new(), slices: vec![slice], reversed: false },

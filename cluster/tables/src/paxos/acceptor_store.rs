@@ -337,7 +337,7 @@ fn admit(context: &TablesContext, (table, key): &PartitionId, request: &mut Requ
 /// Returns whether this node has always been the only one of its cluster, so that no partition has had other acceptors.
 /// After a restart, the node knows this only when it has the current schema.
 fn is_alone(context: &TablesContext) -> bool {
-    context.check_schema().is_ok() && context.published.cluster().nodes.len() == 1
+    context.published.current().is_ok_and(|current| current.cluster().nodes.len() == 1)
 }
 
 /// Returns whether an acceptor may have to write rows because of this request, now or later.

@@ -332,7 +332,7 @@ impl PaxosDriver {
         log: &LogWriter,
         floor: Ballot,
     ) -> Result<Option<Ballot>, Error> {
-        let time = context.next_ballot_time(log, floor.time)?;
+        let time = context.timestamps.next_ballot_time(log, floor.time)?;
         Ok(time.map(|time| Ballot::above(floor, time, self.local)))
     }
 

@@ -83,8 +83,8 @@ impl NodeTime {
     }
 
     /// Returns the time by which data expires.
-    pub(super) fn expiry(&self, wall_us: u64, boot_us: i64) -> u64 {
-        let offset_us = self.lock_expiry().observe(wall_us as i64 - boot_us, boot_us);
+    pub(super) fn expiry(&self, now: super::ConfirmedTime, boot_us: i64) -> u64 {
+        let offset_us = self.lock_expiry().observe(now.micros() as i64 - boot_us, boot_us);
         (boot_us + offset_us).max(0).cast_unsigned()
     }
 }
@@ -144,7 +144,7 @@ mod tests {
     #[test]
     fn nothing_expires_by_an_unconfirmed_clock() {
         let clock = clock(TimeSource::Unconfirmed);
-        assert_eq!((clock.wall_micros(), clock.confirmed_micros(), clock.expiry_micros()), (NOW, None, 0));
+        assert_eq!((clock.wall_micros(), clock.confirmed(), clock.expiry().micros()), (NOW, None, 0));
     }
 
     #[test]
@@ -154,7 +154,7 @@ mod tests {
             clock.advance(Duration::from_mins(minutes));
             let right_us = NOW + clock.boot_micros() as u64;
             clock.set_wall_time(right_us + ahead_us);
-            clock.expiry_micros() - right_us
+            clock.expiry().micros() - right_us
         };
         assert_eq!([after(0, 0), after(1, 40 * DAY), after(59, 40 * DAY), after(0, 0)], [0; 4]);
         assert_eq!([after(5, DAY), after(59, 40 * DAY), after(1, 40 * DAY)], [0, 0, DAY]);
@@ -166,7 +166,7 @@ mod tests {
         for (stored_us, expected) in [(NOW - DAY, NOW), (NOW - DAY - 1, NOW - DAY - 1), (NOW + DAY, NOW)] {
             let clock = clock(TimeSource::System);
             clock.resume_expiry(stored_us);
-            assert_eq!(clock.expiry_micros(), expected);
+            assert_eq!(clock.expiry().micros(), expected);
         }
     }
 }

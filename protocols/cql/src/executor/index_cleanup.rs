@@ -200,7 +200,7 @@ async fn remove(
     // The client whose query has found the entries may not be allowed to write.
     let caller = Caller::node();
     // A row that has expired only by a wrong clock will return, and needs its entry then.
-    let now_micros = executor.clock.expiry_micros() as i64;
+    let now_micros = executor.clock.expiry().micros() as i64;
     let mut changes = Vec::new();
     for OutdatedEntry { entry, source } in outdated {
         let read = ReadRequest {

@@ -17,8 +17,6 @@ use runtime::{
     task::{self, RuntimeHandle},
 };
 
-use crate::limits::LONG_WORK_BYTES;
-
 /// The threads and the memory for long requests.
 #[derive(Clone)]
 pub(crate) struct LongWork {
@@ -29,10 +27,10 @@ pub(crate) struct LongWork {
 }
 
 impl LongWork {
-    pub(super) fn new() -> LongWork {
+    pub(super) fn new(memory: MemoryPool) -> LongWork {
         LongWork {
             queue: Arc::new(ComputeQueue::new(2 * task::cores())),
-            memory: MemoryShares::new(MemoryPool::new(LONG_WORK_BYTES)),
+            memory: MemoryShares::new(memory),
             runtime: RuntimeHandle::current(),
         }
     }
@@ -108,12 +106,16 @@ mod tests {
     #[tokio::test]
     async fn work_leaves_its_worker_thread_only_when_it_asks() {
         let (change, (sender, receiver)) = (ThreadChange::default(), oneshot::channel());
-        LongWork::new().spawn_on_worker(Principal::Anonymous, change.clone(), async move {
-            task::yield_now().await;
-            let before = is_compute_thread();
-            change.request().await;
-            sender.send((before, is_compute_thread())).unwrap();
-        });
+        LongWork::new(MemoryPool::default()).spawn_on_worker(
+            Principal::Anonymous,
+            change.clone(),
+            async move {
+                task::yield_now().await;
+                let before = is_compute_thread();
+                change.request().await;
+                sender.send((before, is_compute_thread())).unwrap();
+            },
+        );
         assert_eq!(receiver.await, Ok((false, true)));
     }
 }

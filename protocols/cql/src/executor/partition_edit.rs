@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api::{Row, Slice, VersionRange};
+use api::{Row, Slice};
 use bytes::Bytes;
 use core_types::{Cell, ColumnId, Element, PartitionChange};
 
@@ -85,8 +85,7 @@ impl PartitionEdit {
         requested_now: Option<i32>,
     ) -> Result<PartitionEdit, CqlError> {
         // A node of 0.2.0 would take an annotation for a value, which keeps a deleted row alive.
-        let has_annotations =
-            || executor.store.catalog.cluster().version >= VersionRange::AFTER_SECOND_RELEASE;
+        let has_annotations = || executor.store.catalog.cluster().has(api::Feature::RowAnnotations);
         let metadata = &write_plan.table;
         let mut edit = PartitionEdit {
             rows: EditedRows::DeletePartition,

@@ -417,7 +417,7 @@ impl GroupCoordinator {
     /// Returns the transactions that this node must end as their coordinator, each with its number if it is still open.
     pub(crate) fn overdue_transactions(&self) -> Vec<(String, Option<u64>)> {
         let (stored, now_ms) =
-            (self.store.lock(), self.clock.confirmed_micros().map(|now_us| now_us / 1_000));
+            (self.store.lock(), self.clock.confirmed().map(runtime::ConfirmedTime::millis));
         let overdue = |(id, transaction): (&String, &Transaction)| match transaction.stage {
             Stage::Ending { .. } => Some((id.clone(), None)),
             _ => transaction.has_timed_out(now_ms?).then(|| (id.clone(), Some(transaction.status.number))),
@@ -428,7 +428,7 @@ impl GroupCoordinator {
 
     /// Forgets the transactional ids that have not been used for long.
     pub(crate) async fn remove_expired_transactions(&self) {
-        let now_ms = self.clock.expiry_millis();
+        let now_ms = self.clock.expiry().millis();
         let expired =
             |(id, transaction): (&String, &Transaction)| transaction.has_expired(now_ms).then(|| id.clone());
         let ids: Vec<String> = self.store.lock().transactions.iter().filter_map(expired).collect();
@@ -446,7 +446,7 @@ impl GroupCoordinator {
 
     /// Deletes the offsets that are older than `retention_ms`, if their group is unused as long or no longer reads their topic.
     pub(crate) async fn remove_expired(&self, topics: &Topics, retention_ms: u64) {
-        let now_ms = self.clock.expiry_millis();
+        let now_ms = self.clock.expiry().millis();
         let expired = |stored: &StoredGroups| {
             let expiry_of = |(id, group): (&String, &StoredGroup)| {
                 let is_pending = |key| stored.is_pending(id, key);

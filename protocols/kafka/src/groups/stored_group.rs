@@ -1,9 +1,6 @@
 //! Keeps the replicated state of one consumer group, and writes its changes. `store` lists the keys.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 
 use api::StateChanges;
 use bytes::Buf;
@@ -34,8 +31,6 @@ pub(super) struct StoredGroup {
     /// The id that the group's keys in the log of offsets share, and the position of the generation there.
     logged_id: Option<Arc<str>>,
     generation_position: Option<i64>,
-    /// The offsets that an earlier build has stored with a long name in their keys.
-    unhashed: BTreeSet<PartitionKey>,
     /// Memory of `generation` and of `offsets`. A commit must not take time for the rest of its group.
     generation_bytes: usize,
     offset_bytes: usize,
@@ -94,7 +89,6 @@ impl StoredGroup {
                 for (key, mut offset) in offsets {
                     offset.position =
                         log.append(log_key(Some(key)), self.offsets.get(&key).map(|old| old.position));
-                    self.delete_unhashed(id, key, changes);
                     changes.put(offset_key(prefix, key), encode(&offset));
                     self.set_offset(key, offset);
                 }
@@ -123,7 +117,6 @@ impl StoredGroup {
             let Some(offset) = self.offsets.remove(&key) else { continue };
             self.offset_bytes -= offset.memory_bytes();
             log.append_tombstone(log_key(Some(key)), offset.position);
-            self.delete_unhashed(id, key, changes);
             changes.delete(offset_key(prefix, key));
         }
         let exists = !self.offsets.is_empty() || self.generation != Generation::default();
@@ -156,12 +149,6 @@ impl StoredGroup {
     /// Updates the account. Returns true if it has a new user.
     fn count(&mut self, id: &str, user: Option<&str>, shares: &MemoryShares) -> bool {
         self.account.set(shares, user, self.bytes_without_offsets(id) + self.offset_bytes)
-    }
-
-    fn delete_unhashed(&mut self, id: &str, key: PartitionKey, changes: &mut StateChanges) {
-        if self.unhashed.remove(&key) {
-            changes.delete(offset_key((OFFSET, id.as_bytes()), key));
-        }
     }
 
     fn set_offset(&mut self, key: PartitionKey, offset: CommittedOffset) {
@@ -198,7 +185,6 @@ impl GroupLoader {
                     OFFSET => self.group(rest),
                     _ => &mut self.hashed.get_mut(rest).ok_or(DecodeError("hash of a consumer group"))?.1,
                 };
-                group.unhashed.extend((rest.len() > SHORT_ID_BYTES).then_some(partition));
                 group.set_offset(partition, decode(value)?);
             }
             _ => return Err(DecodeError("key of a consumer group")),

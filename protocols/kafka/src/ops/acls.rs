@@ -21,7 +21,7 @@ async fn change(call: &Call, change: AccessChange) -> Result<(), KafkaError> {
 
 /// Fails if some broker would ignore one of these grants, which could be a denial.
 fn require_known(call: &Call, grants: &[Grant]) -> Result<(), KafkaError> {
-    let is_upgraded = call.service.store.catalog.cluster().version >= api::VersionRange::AFTER_SECOND_RELEASE;
+    let is_upgraded = call.service.store.catalog.cluster().has(api::Feature::ExactAcls);
     if is_upgraded || grants.iter().all(Grant::is_whole) {
         return Ok(());
     }

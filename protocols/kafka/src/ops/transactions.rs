@@ -181,7 +181,7 @@ async fn add_offsets(
     request: TxnOffsetCommitRequest,
     mut offsets: Vec<(PartitionKey, crate::groups::CommittedOffset)>,
 ) -> Result<(), ErrorCode> {
-    let is_ordered = call.service.store.catalog.cluster().version >= api::VersionRange::AFTER_SECOND_RELEASE;
+    let is_ordered = call.service.store.catalog.cluster().has(api::Feature::OrderedOffsets);
     offsets.iter_mut().for_each(|(_, offset)| offset.position = is_ordered.into());
 
     // A producer that names no member is fenced only by its epoch.

@@ -474,7 +474,11 @@ fn run(drawn: &[(u8, bool, Drawn)], cut: usize, cache_bytes: usize) {
             model.nodes.keys().filter(|path| model.is_expired(path, time_ms)).cloned().collect();
         let mut restored = restored(&state);
         for replica in [&mut replica, &mut restored] {
-            let found = replica.tree.find_expired(time_ms, "", 1000);
+            let found = replica.tree.find_expired(
+                runtime::Clock::simulated(time_ms as u64 * 1000).expiry(),
+                "",
+                1000,
+            );
             let mut paths = [found.paths, found.not_in_memory].concat();
             paths.retain(|path| {
                 replica.tree.set_read_tier(ReadTier::Disk);

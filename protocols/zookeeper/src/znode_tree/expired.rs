@@ -15,7 +15,13 @@ pub(crate) struct ExpiredZnodes {
 impl ZnodeTree {
     /// Checks the next `count` containers and znodes with a time to live, in the order of their paths. The search
     /// begins after the path `previous`.
-    pub(crate) fn find_expired(&mut self, time_ms: i64, previous: &str, count: usize) -> ExpiredZnodes {
+    pub(crate) fn find_expired(
+        &mut self,
+        now: runtime::ExpiryTime,
+        previous: &str,
+        count: usize,
+    ) -> ExpiredZnodes {
+        let time_ms = now.millis() as i64;
         let checked = self.expiring_znodes.reaped(previous, count);
         let last = checked.last().filter(|_| checked.len() == count);
         let mut expired_znodes =

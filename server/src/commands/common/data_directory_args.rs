@@ -14,7 +14,7 @@ use crate::{
 #[derive(Debug, clap::Args)]
 pub(crate) struct DataDirectoryArgs {
     /// Data directory of the node.
-    #[arg(long, alias = "data", value_name = "DIR", default_value = "holdfast-data")]
+    #[arg(long, value_name = "DIR", default_value = "holdfast-data")]
     pub(crate) data_dir: PathBuf,
     /// Settings file of the node, if it has one. If the directory is encrypted, the setting `encryption.key_file` names
     /// the master key.

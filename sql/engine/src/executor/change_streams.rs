@@ -65,8 +65,8 @@ impl Executor<'_> {
             }
             let is_rewritten = !row[NEW_VALUES].is_null() && written[columns.1..].contains(&true);
             let is_excluded = |option: &str| stream.option(option) == Some("true");
-            let shows_deletion = !is_excluded("exclude_delete")
-                && !(self.state.rights.is_node() && is_excluded("exclude_ttl_deletes"));
+            let is_hidden_expiry = self.state.rights.is_node() && is_excluded("exclude_ttl_deletes");
+            let shows_deletion = !is_excluded("exclude_delete") && !is_hidden_expiry;
             let is_shown = match (row[OLD_VALUES].is_null(), row[NEW_VALUES].is_null()) {
                 _ if is_replaced => shows_deletion || !is_excluded("exclude_insert"),
                 (true, _) => !is_excluded("exclude_insert"),

@@ -79,7 +79,7 @@ impl Executor<'_> {
         };
         self.protect_definition(table.oid)?;
         self.show_index_build(table, Some(index), done_rows)?;
-        if self.attempts.was_refused || !self.transaction().can_lock_intervals() {
+        if self.attempts.was_refused {
             max_rows = max_rows.min(SMALL_STEP_ROWS);
         }
         let (mut rows, mut bytes) = (Vec::new(), 0);

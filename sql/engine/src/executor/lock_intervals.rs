@@ -85,7 +85,7 @@ impl Executor<'_> {
                 && locks.iter().all(|(key, mode)| self.transaction().holds(key, *mode))
         };
         let are_enough = || !self.is_serializable() && (!self.attempts.has_conflicted || is_protected());
-        if locks.is_empty() || (are_enough() && self.transaction().can_lock_intervals()) {
+        if locks.is_empty() || are_enough() {
             return locks;
         }
         self.table_locks(effects)

@@ -129,9 +129,9 @@ impl SqlSession {
 
     /// Returns a statement for each table with a row deletion policy, which deletes its expired rows.
     ///
-    /// The statements do not ask for the current time, which may have jumped: see [`runtime::Clock::expiry_micros`].
+    /// The statements do not ask for the current time, which may have jumped: see [`runtime::Clock::expiry`].
     pub fn expiry_statements(&self) -> Vec<String> {
-        let now_us = self.services.clock.expiry_micros();
+        let now_us = self.services.clock.expiry().micros();
         let seconds = now_us as f64 / 1e6;
         let schema = &self.state.schema;
         let (quote, is_googlesql) = if schema.database.is_googlesql {

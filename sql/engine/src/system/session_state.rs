@@ -93,7 +93,7 @@ impl SessionState {
 
     /// Returns whether all nodes run a release after 0.2.0, so that new stored formats are safe.
     pub(crate) fn is_upgraded(&self) -> bool {
-        self.rights.store.catalog.cluster().version >= api::VersionRange::AFTER_SECOND_RELEASE
+        self.rights.store.catalog.cluster().has(api::Feature::PaddingAndColumnOrder)
     }
 
     /// Removes the trailing spaces of a `bpchar` during a rolling upgrade, because 0.2.0 cannot decode [`Datum::Padded`].

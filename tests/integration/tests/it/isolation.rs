@@ -98,6 +98,37 @@ fn the_costliest_requests_of_one_protocol_delay_no_other() {
     probes.check();
 }
 
+#[test]
+#[ignore = "cargo xtask test --long delays"]
+fn a_node_stays_within_its_total_memory_while_all_protocols_are_busy() {
+    const TOTAL_BYTES: u64 = 1 << 30;
+    need_python!();
+    let total = format!("memory.total_bytes={TOTAL_BYTES}");
+    let node =
+        ServerOptions::new("memory-total").requires_login().large_files().flags(&["--set", &total]).start();
+    operate(&node, &["user", "add", ADMIN, "--superuser"]);
+    operate(&node, &["user", "add", "granted"]);
+    [ADMIN, "granted"].iter().for_each(|user| add_keys(&node, user));
+    for resource in ALL_DATA {
+        operate(&node, &["grant", "granted", "all", resource]);
+    }
+    operate(&node, &["grant", "granted", "describe", "cluster"]);
+    let mut probes = Probes::start(&client_protocols(), slice::from_ref(&node), Some(ADMIN));
+    probes.write_megabytes(20);
+
+    let attack = |protocol: &String| {
+        Program::start(&node, "several_protocols/run_costly.py", &[protocol, "granted", PASSWORD, "granted"])
+    };
+    for mut program in Vec::from_iter(selected_protocols().iter().map(attack)) {
+        program.expect("done", Duration::from_secs(900));
+    }
+
+    println!("at most {} MiB", node.peak_resident_bytes() >> 20);
+    assert!(node.peak_resident_bytes() < TOTAL_BYTES);
+    probes.write_megabytes(1);
+    probes.check();
+}
+
 /// Returns the term of each Raft group.
 fn terms(node: &Server) -> Vec<u64> {
     let answer: Value = serde_json::from_str(&operate(node, &["groups", "--json"])).unwrap();

@@ -28,10 +28,7 @@ fn a_cluster_under_load_gets_a_new_build_node_by_node() {
     let earlier = env::var_os("HOLDFAST_EARLIER_BIN").map_or_else(binary, PathBuf::from);
     let mut cluster = three_nodes_of_any_build("upgrade", |options| options.build(&earlier));
     let protocols = client_protocols();
-    // Release 0.1.0 has neither events nor large objects.
-    let names = Vec::from_iter(
-        with_features(&protocols).into_iter().filter(|name| !["events", "large_objects"].contains(name)),
-    );
+    let names = with_features(&protocols);
     let mut probes = Probes::start(&names, &cluster.nodes, None);
     probes.write_megabytes(1);
     for node in &mut cluster.nodes {

@@ -44,10 +44,10 @@ fn a_node_with_a_wrong_clock_uses_the_time_of_the_majority() {
 
         cluster.crash(id);
         cluster.start(id);
-        assert_eq!((cluster.clock(id).confirmed_micros(), cluster.clock(id).expiry_micros()), (None, 0));
+        assert_eq!((cluster.clock(id).confirmed(), cluster.clock(id).expiry().micros()), (None, 0));
         cluster.run_ticks(ANSWER_TICKS);
         assert_eq!(cluster.seconds_ahead(), [0; 3]);
-        assert_eq!(cluster.clock(id).expiry_micros(), cluster.clock(id).wall_micros());
+        assert_eq!(cluster.clock(id).expiry().micros(), cluster.clock(id).wall_micros());
         assert_eq!(write(&mut cluster, id, row(table, 2), Consistency::All), Ok(()));
         shift_clock(&mut cluster, id, -seconds);
     }
@@ -56,13 +56,13 @@ fn a_node_with_a_wrong_clock_uses_the_time_of_the_majority() {
 #[test]
 fn all_nodes_follow_a_majority_that_jumps_but_delete_nothing_by_its_time() {
     let (mut cluster, table) = voters_with_table();
-    let before = [1, 2, 3].map(|id| cluster.clock(id).expiry_micros());
+    let before = [1, 2, 3].map(|id| cluster.clock(id).expiry().micros());
     [1, 2].into_iter().for_each(|id| shift_clock(&mut cluster, id, YEAR_S));
     cluster.run_ticks(2 * STEADY_TICKS);
     assert_eq!(cluster.seconds_ahead(), [YEAR_S; 3]);
     assert_eq!(write(&mut cluster, 3, row(table, 1), Consistency::All), Ok(()));
     let passed_us = (TICK * 2 * STEADY_TICKS).as_micros() as u64;
-    assert_eq!([1, 2, 3].map(|id| cluster.clock(id).expiry_micros() - passed_us), before);
+    assert_eq!([1, 2, 3].map(|id| cluster.clock(id).expiry().micros() - passed_us), before);
 }
 
 #[test]
@@ -98,8 +98,8 @@ fn a_node_that_has_issued_times_with_a_clock_that_was_ahead_returns_when_the_oth
     cluster.crash(3);
     shift_clock(&mut cluster, 3, AHEAD_S);
     cluster.start(3);
-    // No heartbeat has told the node yet that its clock is wrong.
-    cluster.node(3).shared().tables.timestamps.clock().next();
+    let ahead = core_types::Hlc(cluster.clock(3).wall_micros());
+    assert!(cluster.node(3).shared().tables.timestamps.clock().advance(ahead));
     shift_clock(&mut cluster, 3, -AHEAD_S);
     cluster.run_ticks(2 * ANSWER_TICKS);
     let unavailable = ErrorKind::Unavailable { required: 2, alive: 1 };
@@ -124,7 +124,7 @@ fn a_node_that_starts_while_another_is_down_takes_the_time_of_the_third() {
         cluster.crash(id);
         cluster.start(id);
         cluster.run_ticks(2 * STEADY_TICKS);
-        assert!(cluster.clock(id).confirmed_micros().is_some());
+        assert!(cluster.clock(id).confirmed().is_some());
         assert_eq!(cluster.seconds_ahead(), [0; 3]);
         assert_eq!(write(&mut cluster, id, row(table, id), Consistency::Quorum), Ok(()));
     }
@@ -139,7 +139,7 @@ fn start_with_wrong_clock(seconds: i64) -> (Cluster, TableId) {
     shift_clock(&mut cluster, 3, seconds);
     [1, 3].into_iter().for_each(|id| cluster.start(id));
     cluster.run_ticks(4 * ANSWER_TICKS);
-    assert_eq!(cluster.clock(3).confirmed_micros(), None);
+    assert_eq!(cluster.clock(3).confirmed(), None);
     (cluster, table)
 }
 

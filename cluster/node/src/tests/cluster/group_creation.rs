@@ -23,13 +23,14 @@ impl Cluster {
         for _ in 0..times {
             for id in self.alive() {
                 let node = self.node(id);
-                let (status, catalog) = (node.status(), &node.store().catalog);
-                let (cluster, schema) = (catalog.cluster(), catalog.schema());
-                if let Some(command) = next_command((&cluster, &schema), &status, &BTreeMap::new()) {
+                let (status, Ok(current)) = (node.status(), node.shared().published.current()) else {
+                    continue;
+                };
+                if let Some(command) = next_command(&current, &status, &BTreeMap::new()) {
                     let (done, _answer) = completion();
                     node.node_core.catalog.propose_command(&command, done);
                 }
-                node.node_core.create_groups();
+                node.node_core.create_groups(&current);
             }
             self.run_ticks(10);
         }

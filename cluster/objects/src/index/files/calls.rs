@@ -37,7 +37,7 @@ pub(crate) fn drop_old(transaction: &mut IndexTransaction) -> IndexResult<bool> 
     let first = transaction.scan(CALLS, &from)?.next().transpose()?;
     let period =
         first.and_then(|(key, _)| key[CALLS.len()..].first_chunk().map(|it| u64::from_be_bytes(*it)));
-    let Some(period) = period.filter(|period| period + 1 < transaction.expiry_us / PERIOD_US) else {
+    let Some(period) = period.filter(|period| period + 1 < transaction.expiry.micros() / PERIOD_US) else {
         return Ok(false);
     };
     transaction.kv.drop_prefix(records::calls(period));

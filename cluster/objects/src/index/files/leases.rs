@@ -194,7 +194,7 @@ pub(crate) fn search(transaction: &IndexTransaction, from: &[u8]) -> IndexResult
 
 /// Removes a record that [`search`] has found, if it has expired or has no file any more. Closes its file.
 pub(crate) fn expire(transaction: &mut IndexTransaction, key: &[u8]) -> IndexResult<()> {
-    let expiry_us = transaction.expiry_us;
+    let expiry_us = transaction.expiry.micros();
     let is_old = |time_us: u64| time_us + EXPIRY_US < expiry_us;
     // A time from a clock that was set back since would keep the file open, so it becomes the present time.
     let now_us = transaction.now_us();

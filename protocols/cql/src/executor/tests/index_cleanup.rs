@@ -66,7 +66,7 @@ INSERT INTO test.t (a, c) VALUES (77, 1) USING TTL 86400
 ",
     );
     let clock = runner.executor().clock.clone();
-    let right_micros = clock.expiry_micros();
+    let right_micros = clock.expiry().micros();
     clock.set_wall_time(right_micros + 40 * 86_400_000_000);
     runtime::task::runtime(1).unwrap().block_on(clean_indexes(runner.executor()));
     clock.set_wall_time(right_micros);

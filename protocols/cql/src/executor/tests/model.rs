@@ -295,7 +295,7 @@ impl Model {
 
 impl Tables for Model {
     fn next_timestamp(&self) -> i64 {
-        self.hybrid_clock.next().0 as i64
+        self.hybrid_clock.next().unwrap_or_else(|| self.hybrid_clock.now()).0 as i64
     }
 
     fn write(&self, _: Permit, write: WriteRequest, completion: Completion<()>) {

@@ -99,7 +99,7 @@ pub(super) struct StatementRunner {
 impl StatementRunner {
     pub(super) fn new(store: Store, clock: Clock) -> StatementRunner {
         let settings = ExecutorSettings::default();
-        let executor = new_executor(&store, &clock, settings);
+        let executor = new_executor(&store, &clock, settings.clone());
         let request = StatementRequest::default();
         let runtime = runtime::task::runtime(1).unwrap();
         StatementRunner { store, executor, runtime, clock, settings, keyspace: None, request }
@@ -145,11 +145,11 @@ impl StatementRunner {
                     "permissive" => Filtering::Permissive,
                     other => panic!("{other}"),
                 };
-                self.executor = new_executor(&self.store, &self.clock, self.settings);
+                self.executor = new_executor(&self.store, &self.clock, self.settings.clone());
             }
             "budget" => {
                 self.settings.budget = FilteringBudget { rows: number(), ..FilteringBudget::default() };
-                self.executor = new_executor(&self.store, &self.clock, self.settings);
+                self.executor = new_executor(&self.store, &self.clock, self.settings.clone());
             }
             other => panic!("{other}"),
         }
