@@ -7,6 +7,7 @@
 
 pub mod bloom_filter;
 mod bug_injection;
+pub mod calendar;
 mod cell;
 mod checksum;
 mod codec;

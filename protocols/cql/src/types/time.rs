@@ -3,6 +3,8 @@
 //! A `timestamp` is the number of milliseconds since 1970 (i64). A `date` is the number of days since 1970, plus 2^31
 //! (u32). A `time` is the number of nanoseconds since midnight (i64). A literal without a time zone is in UTC.
 
+use core_types::calendar::{civil_from_days, days_from_civil, days_in_month};
+
 pub(crate) const MICROS_PER_SECOND: i64 = 1_000_000;
 
 pub(super) const NANOS_PER_DAY: i64 = 86_400_000_000_000;
@@ -47,8 +49,8 @@ impl Scan<'_> {
         let year = if negative { -year } else { year };
         let month = self.accept(b'-').then(|| self.number(1, 2))??;
         let day = self.accept(b'-').then(|| self.number(1, 2))??;
-        let days = days_from_civil(year, month, day)?;
-        Some(days)
+        let exists = (1..=12).contains(&month) && (1..=days_in_month(year, month)).contains(&day);
+        exists.then(|| days_from_civil(year, month, day))
     }
 
     /// Parses a time in the format `h[h]:m[m][:s[s][.fraction]]`. Returns the number of nanoseconds since midnight. If
@@ -95,41 +97,6 @@ impl Scan<'_> {
     }
 }
 
-/// Returns the number of days from 1970-01-01 to a date of the Gregorian calendar, or `None` if the date does not
-/// exist. The algorithm is from Hinnant, "chrono-Compatible Low-Level Date Algorithms".
-fn days_from_civil(year: i64, month: i64, day: i64) -> Option<i64> {
-    let leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    let length = match month {
-        1 | 3 | 5 | 7 | 8 | 10 | 12 => 31,
-        4 | 6 | 9 | 11 => 30,
-        2 if leap => 29,
-        2 => 28,
-        _ => return None,
-    };
-    if day < 1 || day > length {
-        return None;
-    }
-    let year = if month <= 2 { year - 1 } else { year };
-    let era = year.div_euclid(400);
-    let year_of_era = year.rem_euclid(400);
-    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    Some(era * 146_097 + day_of_era - 719_468)
-}
-
-/// Returns the date that is `days` days after 1970-01-01: its year, month and day. Reverses [`days_from_civil`] with an
-/// algorithm from the same paper.
-fn civil_from_days(days: i64) -> (i64, i64, i64) {
-    let (era, day_of_era) = ((days + 719_468).div_euclid(146_097), (days + 719_468).rem_euclid(146_097));
-    let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    // Years begin in March in this calculation.
-    let months = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * months + 2) / 5 + 1;
-    let month = if months < 10 { months + 3 } else { months - 9 };
-    (era * 400 + year_of_era + i64::from(month <= 2), month, day)
-}
-
 /// Adds months to a timestamp (milliseconds since 1970). If the day does not exist in the new month, the result is the
 /// last day of this month.
 pub(super) fn add_months(millis: i64, months: i64) -> i64 {
@@ -137,7 +104,7 @@ pub(super) fn add_months(millis: i64, months: i64) -> i64 {
     let (year, month, day) = civil_from_days(days);
     let month = month - 1 + months;
     let (year, month) = (year + month.div_euclid(12), month.rem_euclid(12) + 1);
-    let days = (0..4).find_map(|less| days_from_civil(year, month, day - less)).unwrap_or(days);
+    let days = days_from_civil(year, month, day.min(days_in_month(year, month)));
     days.wrapping_mul(MILLIS_PER_DAY).wrapping_add(rest)
 }
 
@@ -272,10 +239,6 @@ mod tests {
             ("1969-12-31", -12, "1968-12-31"),
         ] {
             assert_eq!(add_months(millis(from), months), millis(to), "{from}");
-        }
-        for days in [-800_000, -1, 0, 59, 60, 365, 11_016, 5_000_000] {
-            let (year, month, day) = civil_from_days(days);
-            assert_eq!(days_from_civil(year, month, day), Some(days));
         }
     }
 

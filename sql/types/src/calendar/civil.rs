@@ -1,5 +1,7 @@
 //! The Gregorian calendar, and the ranges of dates and timestamps.
 
+use core_types::calendar;
+
 use crate::error::{SqlError, SqlResult};
 use crate::sql_state::SqlState;
 
@@ -15,7 +17,7 @@ pub const TIMESTAMP_NEGATIVE_INFINITY: i64 = i64::MIN;
 /// The Julian day of 2000-01-01.
 pub const JULIAN_DAY_OF_2000: i64 = 2_451_545;
 /// The timestamp of 1970-01-01 00:00.
-pub const UNIX_EPOCH: i64 = -10_957 * MICROS_PER_DAY;
+pub const UNIX_EPOCH: i64 = -DAYS_FROM_1970_TO_2000 * MICROS_PER_DAY;
 
 pub const MONTH_NAMES: [&str; 12] = [
     "January",
@@ -34,16 +36,14 @@ pub const MONTH_NAMES: [&str; 12] = [
 pub const WEEKDAY_NAMES: [&str; 7] =
     ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 
-/// The calendar repeats after 400 years, which have this many days.
-pub(super) const DAYS_PER_CYCLE: i64 = 146_097;
 /// The earliest date is 4714-11-24 BC.
 const FIRST_DAY: i64 = -2_451_545;
 /// Dates end before 5874898-01-01.
 const END_OF_DATES: i64 = 2_145_031_949;
 /// Timestamps end before 294277-01-01.
 const END_OF_TIMESTAMPS: i64 = 106_751_983 * MICROS_PER_DAY;
-/// The days from 2000-01-01 to 2000-03-01. Years that begin in March have their leap day at the end.
-const FIRST_MARCH: i64 = 60;
+/// The module [`calendar`] counts days since 1970, and SQL counts them since 2000.
+const DAYS_FROM_1970_TO_2000: i64 = 10_957;
 
 /// A date as year, month and day. The year 0 is 1 BC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,25 +57,14 @@ pub struct CivilDate {
 
 impl CivilDate {
     pub fn from_days(days: i32) -> Self {
-        let days = i64::from(days) - FIRST_MARCH;
-        let (cycle, day_of_cycle) = (days.div_euclid(DAYS_PER_CYCLE), days.rem_euclid(DAYS_PER_CYCLE));
-        let leap_days = day_of_cycle / 1460 - day_of_cycle / 36_524 + day_of_cycle / (DAYS_PER_CYCLE - 1);
-        let year = (day_of_cycle - leap_days) / 365;
-        let day_of_year = day_of_cycle - (365 * year + year / 4 - year / 100);
-        let months_since_march = (5 * day_of_year + 2) / 153;
-        Self {
-            year: (2000 + 400 * cycle + year + (months_since_march + 2) / 12) as i32,
-            month: ((months_since_march + 2) % 12 + 1) as i32,
-            day: (day_of_year - (153 * months_since_march + 2) / 5 + 1) as i32,
-        }
+        let (year, month, day) = calendar::civil_from_days(i64::from(days) + DAYS_FROM_1970_TO_2000);
+        Self { year: year as i32, month: month as i32, day: day as i32 }
     }
 
     /// Counts the days since 2000-01-01. [`check_date`] tells whether the result is in range.
     pub fn to_days(self) -> i64 {
-        let months = (i64::from(self.year) - 2000) * 12 + i64::from(self.month) - 3;
-        let (year, months_since_march) = (months.div_euclid(12), months.rem_euclid(12));
-        let leap_days = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
-        FIRST_MARCH + 365 * year + leap_days + (153 * months_since_march + 2) / 5 + i64::from(self.day) - 1
+        calendar::days_from_civil(self.year.into(), self.month.into(), self.day.into())
+            - DAYS_FROM_1970_TO_2000
     }
 
     /// Returns true if the month exists and has the day.
@@ -85,11 +74,7 @@ impl CivilDate {
 }
 
 pub fn days_in_month(year: i32, month: i32) -> i32 {
-    match month {
-        2 => 28 + i32::from(year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)),
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
+    calendar::days_in_month(year.into(), month.into()) as i32
 }
 
 /// Returns 0 for a Sunday, up to 6 for a Saturday.

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use jiff::tz::{AmbiguousOffset, Offset, TimeZone};
 
 use super::abbreviations::{Meaning, find_abbreviation};
-use super::civil::{DAYS_PER_CYCLE, MICROS_PER_SECOND, UNIX_EPOCH, check_timestamp, is_finite_timestamp};
+use super::civil::{MICROS_PER_SECOND, UNIX_EPOCH, check_timestamp, is_finite_timestamp};
 use crate::error::{SqlError, SqlResult};
 use crate::scan::{split_sign, take_while};
 use crate::sql_state::SqlState;
@@ -144,7 +144,7 @@ fn shift(timestamp: i64, seconds: i32) -> SqlResult<i64> {
 
 /// Finds an instant with the same offsets within the years that `jiff` supports.
 fn equivalent_instant(timestamp: i64) -> Timestamp {
-    const CYCLE_SECONDS: i64 = DAYS_PER_CYCLE * 86_400;
+    const CYCLE_SECONDS: i64 = core_types::calendar::DAYS_PER_CYCLE * 86_400;
     // No zone has changes before the year 0, and from the year 2800 on all rules repeat with the calendar.
     let seconds = timestamp.div_euclid(MICROS_PER_SECOND).max(-5 * CYCLE_SECONDS);
     let seconds = seconds.min(2 * CYCLE_SECONDS + seconds.rem_euclid(CYCLE_SECONDS));
