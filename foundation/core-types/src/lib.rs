@@ -25,6 +25,7 @@ mod page_codec;
 mod read_tier;
 mod rows;
 mod scan_direction;
+mod size_text;
 mod token;
 pub mod vectors;
 
@@ -43,4 +44,5 @@ pub use mutation::{MAX_CLUSTERING_KEY_BYTES, MAX_PARTITION_KEY_BYTES, Mutation, 
 pub use read_tier::ReadTier;
 pub use rows::{Page, PagePosition, PartitionRows, Row, Selection, Slice, TableSize};
 pub use scan_direction::ScanDirection;
+pub use size_text::size_text;
 pub use token::{MAX_TOKEN, MIN_TOKEN, Token, token_of};

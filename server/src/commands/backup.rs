@@ -6,7 +6,7 @@ use backup::{
     BackupFault, ScheduleChange, Target, Trust, VerifiedBackup, VerifyScope, format_duration, format_time,
 };
 use clap::Subcommand;
-use core_types::{Error, ErrorKind};
+use core_types::{Error, ErrorKind, size_text};
 use runtime::Clock;
 use serde_json::json;
 
@@ -24,7 +24,6 @@ use crate::{
         backups::{START_PATH, STOP_PATH, StartedBackups, read_points},
     },
     report::{self, say},
-    units::size_text,
 };
 
 /// Shortest time between two lines about the progress of `verify`.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use backup::{EmptyDirectory, snapshot};
 use clap::Subcommand;
+use core_types::size_text;
 use node::NewCluster;
 use runtime::{Disk, Entropy};
 use serde_json::Value;
@@ -19,7 +20,6 @@ use crate::{
     http_api::backups::SNAPSHOTS_PATH,
     report::{self, say},
     start::{self, args::StartArgs},
-    units::size_text,
 };
 
 /// Commands of `holdfast snapshot`.

@@ -75,10 +75,4 @@ impl Census {
     }
 }
 
-/// Returns a size as text, such as `12 MiB`.
-pub(crate) fn describe_bytes(bytes: u64) -> String {
-    match bytes >> 30 {
-        0..10 => format!("{} MiB", bytes.div_ceil(1 << 20)),
-        gibibytes => format!("{gibibytes} GiB"),
-    }
-}
+pub(crate) use core_types::size_text as describe_bytes;

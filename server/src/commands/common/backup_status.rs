@@ -1,6 +1,7 @@
 //! Describes the state of the backups for `holdfast status` and `holdfast backup start`.
 
 use backup::format_time;
+use core_types::size_text;
 
 use super::node_client::NodeClient;
 use crate::{
@@ -9,7 +10,6 @@ use crate::{
         backup_problems::{age, last_points_ms},
         backups::{BACKUP_PATH, BackupReport},
     },
-    units::size_text,
 };
 
 pub(crate) fn fetch(client: &NodeClient) -> Result<BackupReport, ExitError> {

@@ -1,10 +1,11 @@
 //! Describes changes of the nodes that store rows, for operators. The input of all functions is from the response to
 //! `/tables`.
 
+use core_types::size_text;
 use serde_json::Value;
 
 use super::output::{list, table, text};
-use crate::units::{duration_text, size_text};
+use crate::units::duration_text;
 
 /// Returns a table of the keyspaces whose owners change, or an empty text if there are none.
 pub(crate) fn describe(tables: &Value) -> String {

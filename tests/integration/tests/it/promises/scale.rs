@@ -298,7 +298,7 @@ fn three_nodes_become_nine_and_three_again_under_load() {
     let began = Instant::now();
     let before = total_received(&nodes.all);
     nodes.grow_to(9, |_, options| options);
-    await_status(&nodes.all[0], "MiB must still be copied to other nodes");
+    await_status(&nodes.all[0], "B must still be copied to other nodes");
     await_health(&nodes.all[0]);
     let necessary = stored_bytes(&nodes.all[3..]);
     report("3 to 9 nodes", began, total_received(&nodes.all) - before, necessary);
