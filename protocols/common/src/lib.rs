@@ -53,6 +53,7 @@ mod limits;
 mod listener_context;
 mod memory_budget;
 mod memory_wait;
+pub mod multipart;
 mod object_server;
 mod outbox;
 pub mod protobuf_json;

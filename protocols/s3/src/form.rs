@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
+use http::header::CONTENT_DISPOSITION;
+use protocol_common::multipart::{DelimiterLineEnd, MultipartDecoder, NextPart};
 use serde_json::Value;
 
 use crate::{
@@ -33,14 +35,14 @@ pub(crate) struct Form {
     pub(crate) file_name: String,
 }
 
-/// Returns the bytes that separate the fields of a form with this content type.
-pub(crate) fn delimiter(content_type: &str) -> Outcome<Vec<u8>> {
+/// Returns the text that separates the fields of a form with this content type.
+pub(crate) fn boundary(content_type: &str) -> Outcome<String> {
     let is_form = content_type.to_ascii_lowercase().starts_with("multipart/form-data");
     let boundary = attribute(content_type, "boundary")
         .filter(|it| is_form && (1..=MAX_BOUNDARY_BYTES).contains(&it.len()));
     let no_form =
         || Code::PreconditionFailed.with("Bucket POST must be of the enclosure-type multipart/form-data");
-    Ok(format!("\r\n--{}", boundary.ok_or_else(no_form)?).into_bytes())
+    boundary.map(str::to_owned).ok_or_else(no_form)
 }
 
 /// Returns the value of `; NAME=VALUE` or `; NAME="VALUE"` in a header.
@@ -50,44 +52,47 @@ fn attribute<'a>(header: &'a str, name: &str) -> Option<&'a str> {
     value.strip_prefix('"').map_or_else(|| value.split(';').next(), |quoted| quoted.split('"').next())
 }
 
-fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {
-    bytes.windows(wanted.len()).position(|window| window[0] == wanted[0] && window == wanted)
-}
-
 impl Form {
-    /// Decodes the beginning of a body. Returns the form and the offset of its file, or `None` if more bytes are needed.
-    pub(crate) fn parse(body: &[u8], delimiter: &[u8]) -> Outcome<Option<(Form, usize)>> {
+    /// Decodes the beginning of a body. Returns the form, the decoder for its file, and the offset from which that decoder
+    /// must be fed. Returns `None` if more bytes are needed.
+    pub(crate) fn parse(body: &[u8], boundary: &str) -> Outcome<Option<(Form, FileDecoder, usize)>> {
         let body = &body[..body.len().min(MAX_FIELDS_BYTES)];
-        let (mut form, first) = (Form::default(), &delimiter[2..]);
-        let Some(mut at) = find(body, first).map(|at| at + first.len()) else { return Ok(None) };
+        let mut parts = MultipartDecoder::new(boundary, DelimiterLineEnd::CrLf);
+        parts.feed(body);
+        let Some(_preamble) = whole_part(&mut parts) else { return Ok(None) };
+
+        let mut form = Form::default();
         loop {
-            if body[at..].starts_with(b"--") {
-                return Err(invalid_argument(
-                    "file",
-                    "0",
-                    "POST requires exactly one file upload per request.",
-                ));
-            }
-            let Some(head_len) = find(&body[at..], b"\r\n\r\n") else { return Ok(None) };
-            let head = std::str::from_utf8(&body[at..at + head_len]).map_err(|_| malformed())?;
-            let disposition =
-                head.lines().find(|line| line.to_ascii_lowercase().starts_with("content-disposition:"));
-            let name = disposition
-                .and_then(|line| attribute(line, "name"))
-                .ok_or_else(malformed)?
-                .to_ascii_lowercase();
-            at += head_len + 4;
+            // Each part names its field.
+            let headers = match parts.next_part() {
+                NextPart::Headers(headers) => headers,
+                NextPart::End => {
+                    return Err(invalid_argument(
+                        "file",
+                        "0",
+                        "POST requires exactly one file upload per request.",
+                    ));
+                }
+                NextPart::Incomplete => return Ok(None),
+                NextPart::Malformed => return Err(malformed()),
+            };
+            let disposition = headers.get(CONTENT_DISPOSITION).ok_or_else(malformed)?;
+            let disposition = str::from_utf8(disposition.as_bytes()).map_err(|_| malformed())?;
+            let name = attribute(disposition, "name").ok_or_else(malformed)?.to_ascii_lowercase();
+
+            // The file may be large, so the caller streams it after it has checked the fields.
             if name == "file" {
-                let path = disposition.and_then(|line| attribute(line, "filename")).unwrap_or_default();
+                let path = attribute(disposition, "filename").unwrap_or_default();
                 path.rsplit(['/', '\\']).next().unwrap_or_default().clone_into(&mut form.file_name);
-                return Ok(Some((form, at)));
+                let at = body.len() - parts.take_unread().len();
+                return Ok(Some((form, FileDecoder { parts: Box::new(parts) }, at)));
             }
-            let Some(len) = find(&body[at..], delimiter) else { return Ok(None) };
-            let value = String::from_utf8(body[at..at + len].to_vec()).map_err(|_| malformed())?;
+
+            let Some(value) = whole_part(&mut parts) else { return Ok(None) };
+            let value = String::from_utf8(value.to_vec()).map_err(|_| malformed())?;
             if form.fields.insert(name, value).is_some() {
                 return Err(malformed());
             }
-            at += len + delimiter.len();
         }
     }
 
@@ -153,34 +158,29 @@ impl Form {
     }
 }
 
+/// Returns the content of the present part, or `None` if its end has not arrived.
+fn whole_part(parts: &mut MultipartDecoder) -> Option<Bytes> {
+    let bytes = parts.next_bytes()?;
+    (!parts.is_in_part()).then_some(bytes)
+}
+
 /// Finds the end of a form's file. Amazon ignores all fields after it.
 pub(crate) struct FileDecoder {
-    delimiter: Vec<u8>,
-    /// The last bytes, with which the delimiter may begin.
-    held: BytesMut,
-    has_ended: bool,
+    /// Boxed, because the payload of each other upload would otherwise have room for it too.
+    parts: Box<MultipartDecoder>,
 }
 
 impl FileDecoder {
-    pub(crate) fn new(delimiter: Vec<u8>) -> FileDecoder {
-        FileDecoder { delimiter, held: BytesMut::new(), has_ended: false }
-    }
-
     /// Passes the bytes of the file to `emit`.
     pub(crate) fn feed(&mut self, bytes: &[u8], emit: &mut impl FnMut(Bytes)) {
-        if self.has_ended {
-            return;
+        if self.parts.is_in_part() {
+            self.parts.feed(bytes);
+            emit(self.parts.next_bytes().unwrap_or_default());
         }
-        self.held.extend_from_slice(bytes);
-        let end = find(&self.held, &self.delimiter);
-        self.has_ended = end.is_some();
-        emit(
-            self.held.split_to(end.unwrap_or(self.held.len().saturating_sub(self.delimiter.len()))).freeze(),
-        );
     }
 
     pub(crate) fn finish(self) -> Outcome<()> {
-        if self.has_ended { Ok(()) } else { Err(malformed()) }
+        if self.parts.is_in_part() { Err(malformed()) } else { Ok(()) }
     }
 }
 
@@ -199,11 +199,11 @@ mod tests {
 
     #[test]
     fn the_file_follows_the_fields() {
-        let delimiter = delimiter("multipart/form-data; boundary=B").unwrap();
-        let (form, at) = Form::parse(BODY, &delimiter).unwrap().unwrap();
+        let boundary = boundary("multipart/form-data; boundary=B").unwrap();
+        let (form, mut decoder, at) = Form::parse(BODY, &boundary).unwrap().unwrap();
         assert_eq!((form.field("key"), form.file_name.as_str()), (Some("up/x"), "a;b.txt"));
-        assert!((0..at).all(|len| Form::parse(&BODY[..len], &delimiter) == Ok(None)));
-        let (mut decoder, mut file) = (FileDecoder::new(delimiter), Vec::new());
+        assert!((0..at).all(|len| matches!(Form::parse(&BODY[..len], &boundary), Ok(None))));
+        let mut file = Vec::new();
         BODY[at..].chunks(1).for_each(|byte| decoder.feed(byte, &mut |data| file.extend(data)));
         assert_eq!((&file[..], decoder.finish()), (&b"one\r\n--two"[..], Ok(())));
     }

@@ -5,7 +5,7 @@ use runtime::fuzz_inputs::FuzzTarget;
 
 use crate::{
     checksum, conditions, cors, description,
-    form::{FileDecoder, Form},
+    form::Form,
     google, lifecycle, object_lock,
     payload::Payload,
     protections,
@@ -112,9 +112,7 @@ fn forms() -> Vec<Vec<u8>> {
 }
 
 fn form(bytes: &[u8]) -> bool {
-    const DELIMITER: &[u8] = b"\r\n--B";
-    let Ok(Some((mut form, at))) = Form::parse(bytes, DELIMITER) else { return false };
-    let mut decoder = FileDecoder::new(DELIMITER.to_vec());
+    let Ok(Some((mut form, mut decoder, at))) = Form::parse(bytes, "B") else { return false };
     bytes[at..].chunks(7).for_each(|part| decoder.feed(part, &mut drop));
     let request = Request::decode(http::Request::new(()), &[], true).expect("the request is empty");
     let is_valid = Signature::of_form(&request, |name| form.field(name)).is_ok()

@@ -3,13 +3,16 @@
 use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use http::{Method, Uri};
-use protocol_common::{HttpResponse, ResponseBody, ResponseHead};
+use protocol_common::{
+    HttpResponse, ResponseBody, ResponseHead,
+    multipart::{MAX_HEADERS, header_map},
+};
 
 use crate::{
     body::Body,
     call::{Call, Reply},
     failure::{Outcome, invalid, too_large},
-    multipart::{self, MAX_HEADERS, Multipart},
+    multipart::Multipart,
     refusals,
     request::Request,
     routing::{self, Route},
@@ -97,7 +100,7 @@ pub(crate) fn decode_call(part: Bytes, origin: &str) -> Outcome<(Request, Bytes)
     };
     let target = uri.path_and_query().ok_or_else(malformed)?.as_str();
     Ok((
-        Request::decode(method, target, multipart::header_map(headers), origin.to_owned())?,
+        Request::decode(method, target, header_map(headers), origin.to_owned())?,
         part.slice(part.len().min(start + length)..),
     ))
 }

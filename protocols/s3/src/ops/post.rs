@@ -25,8 +25,8 @@ use crate::{
 const MAX_PIECES: usize = 256;
 
 pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
-    let delimiter = form::delimiter(call.request.header("content-type").unwrap_or_default())?;
-    let (mut form, first_bytes) = receive_fields(call, &delimiter).await?;
+    let boundary = form::boundary(call.request.header("content-type").unwrap_or_default())?;
+    let (mut form, decoder, first_bytes) = receive_fields(call, &boundary).await?;
     call.log_in(Signature::of_form(&call.request, |name| form.field(name))?)?;
     call.check_login()?;
     let key = form
@@ -49,7 +49,7 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
         is_posted: true,
         ..ObjectWrite::default()
     };
-    let mut payload = Payload::of_form(&call.request, FileDecoder::new(delimiter), *sizes.end())?;
+    let mut payload = Payload::of_form(&call.request, decoder, *sizes.end())?;
     payload.read_checksum(&call.request)?;
     call.objects.check_write(&write).await?;
     let (mut writer, mut batch) = call.writer(expected).await?;
@@ -62,13 +62,13 @@ pub(super) async fn object(call: &mut Call) -> Outcome<Response> {
     Ok(success(call, &form, &version))
 }
 
-/// Returns the fields before the file, and the bytes that have arrived after them.
-async fn receive_fields(call: &mut Call, delimiter: &[u8]) -> Outcome<(Form, Bytes)> {
+/// Returns the fields before the file, the decoder of the file, and the bytes that have arrived after the fields.
+async fn receive_fields(call: &mut Call, boundary: &str) -> Outcome<(Form, FileDecoder, Bytes)> {
     let (_memory, mut body) = (call.reserve(4 * MAX_FIELDS_BYTES).await?, Vec::new());
     for _ in 0..MAX_PIECES {
         body.extend_from_slice(&call.body.next_bytes().await?.ok_or_else(form::malformed)?);
-        if let Some((form, at)) = Form::parse(&body, delimiter)? {
-            return Ok((form, Bytes::from(body).slice(at..)));
+        if let Some((form, decoder, at)) = Form::parse(&body, boundary)? {
+            return Ok((form, decoder, Bytes::from(body).slice(at..)));
         }
         if body.len() >= MAX_FIELDS_BYTES {
             break;
