@@ -27,7 +27,7 @@ pub use certificates::{
 };
 pub use channel::{Channel, ClientChannel, ServerChannel, TlsError, TlsSide};
 pub use server_certificate::{
-    PemCertificate, channel_to_server, create_server_authority, create_server_certificate,
+    PemCertificate, config_for_server, create_server_authority, create_server_certificate,
 };
 pub use token::JoinToken;
 

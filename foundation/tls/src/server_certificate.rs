@@ -19,7 +19,7 @@ use rustls::{ClientConfig, crypto::ring, pki_types::ServerName};
 use time::OffsetDateTime;
 
 use crate::{
-    CertificateError, ClientChannel,
+    CertificateError,
     certificates::{ClockTimeProvider, file_error, read_one, roots},
 };
 
@@ -84,16 +84,16 @@ pub fn create_server_certificate(
     Ok(PemCertificate { certificate: certificate.pem(), key: key.serialize_pem() })
 }
 
-/// Creates a client channel to the server `host`, which is a name or an IP address. The server must present a
-/// certificate for `host` that one of the authorities in the file `authorities` has signed.
+/// Returns the configuration and the name with which a client connects to `host`, which is a name or an IP address. The
+/// server must present a certificate for `host` that one of the authorities in the file `authorities` has signed.
 ///
 /// # Errors
 /// The file that is missing or not usable, and the reason.
-pub async fn channel_to_server(
+pub async fn config_for_server(
     host: &str,
     authorities: &Path,
     clock: &Clock,
-) -> Result<ClientChannel, CertificateError> {
+) -> Result<(Arc<ClientConfig>, ServerName<'static>), CertificateError> {
     let failed = |error: &dyn std::fmt::Display| file_error(authorities, format!("{host}: {error}"));
     let roots = roots(authorities, &read_one(authorities).await?)?;
     let name = ServerName::try_from(host.to_owned()).map_err(|error| failed(&error))?;
@@ -103,7 +103,7 @@ pub async fn channel_to_server(
         .map_err(|error| failed(&error))?
         .with_root_certificates(roots)
         .with_no_client_auth();
-    ClientChannel::connect(Arc::new(config), name).map_err(|error| failed(&error))
+    Ok((Arc::new(config), name))
 }
 
 fn new_key() -> KeyPair {

@@ -13,7 +13,7 @@ use rustls::{ClientConfig, ClientConnection, ServerConfig, pki_types::ServerName
 
 use crate::{
     CertificateAuthority as ClusterAuthority, CertificateFiles, Certificates, Channel, ClientAuth,
-    ClientChannel, ServerChannel, TlsError, TlsSide, channel_to_server, create_server_authority,
+    ClientChannel, ServerChannel, TlsError, TlsSide, config_for_server, create_server_authority,
     create_server_certificate,
     test_certificates::{Authority, Folder, client_config, connection},
 };
@@ -327,8 +327,8 @@ fn clients_that_trust_an_authority_accept_its_servers_only_under_their_names() {
         let certificates = runtime.block_on(Certificates::load(files, clock.clone())).unwrap();
         let is_accepted = |host: &str, authorities: &str| {
             let authorities = folder.path(authorities);
-            let channel = channel_to_server(host, &authorities, &clock);
-            shake_hands(runtime.block_on(channel).unwrap(), &certificates).is_ok()
+            let (config, name) = runtime.block_on(config_for_server(host, &authorities, &clock)).unwrap();
+            shake_hands(ClientChannel::connect(config, name).unwrap(), &certificates).is_ok()
         };
         assert!(is_accepted(name, "ca.pem") && !is_accepted("store-2", "ca.pem"), "{name}");
         assert!(!is_accepted(name, "foreign.pem"), "{name}");

@@ -7,10 +7,8 @@ use runtime::{Clock, Entropy, Env, MasterKey};
 use serde_json::json;
 
 use super::common::{
-    data_directory_args::DataDirectoryArgs,
-    node_args::NodeArgs,
-    node_client::{ANSWER_BYTES_MAX, NodeClient},
-    private_file::write_private_file,
+    data_directory_args::DataDirectoryArgs, http_exchange::ANSWER_BYTES_MAX, node_args::NodeArgs,
+    node_client::NodeClient, private_file::write_private_file,
 };
 use crate::{
     data_directory::{missing_master_key, provided_master_key},

@@ -3,6 +3,7 @@
 pub(super) mod backup_status;
 pub(super) mod backup_trust;
 pub(super) mod data_directory_args;
+pub(super) mod http_exchange;
 pub(super) mod node_args;
 pub(super) mod node_client;
 pub(super) mod output;

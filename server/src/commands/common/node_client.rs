@@ -7,21 +7,22 @@
 //! other machines without encryption.
 
 use std::{
-    io,
     net::{IpAddr, Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
     sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 
-use bytes::BytesMut;
+use bytes::Bytes;
 use core_types::to_hex;
+use http::{Request, Response, header};
+use http_body_util::Full;
 use protocol_common::HttpCredentials;
-use runtime::{Clock, Disk, Entropy, net::Stream};
+use runtime::{Clock, Disk, Entropy};
 use serde_json::Value;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio_rustls::TlsConnector;
 
-use super::{node_args::NodeArgs, passwords};
+use super::{http_exchange, node_args::NodeArgs, passwords};
 use crate::{
     address::{PeerAddress, from_this_machine},
     data_directory::{
@@ -40,12 +41,6 @@ const LIMIT: Duration = Duration::from_secs(35);
 const REPETITIONS: u32 = 30;
 /// Pause before a command is repeated. There may be a new leader by then.
 const PAUSE: Duration = Duration::from_secs(1);
-/// Maximum size of a response, in bytes.
-pub(crate) const ANSWER_BYTES_MAX: u64 = 64 << 20;
-/// Maximum number of headers of a response.
-const HEADERS_MAX: usize = 32;
-/// Size of a read from an encrypted connection, in bytes.
-const READ_BYTES: usize = 16 << 10;
 /// Environment variable with the password of the user who runs a command.
 const PASSWORD_VARIABLE: &str = "HOLDFAST_PASSWORD";
 
@@ -137,7 +132,8 @@ impl NodeClient {
         let runtime = runtime::task::runtime(1).map_err(system)?;
         let asked = runtime::time::timeout(LIMIT, self.exchange_with("GET", "/health", &[], &question));
         let response = runtime.block_on(asked).ok_or_else(|| self.unanswered("no response in time"))??;
-        if response.header(RUN_HEADER.as_str()) == Some(&*proof_of_run(run, &question)) {
+        let proof = response.headers().get(&RUN_HEADER).and_then(|proof| proof.to_str().ok());
+        if proof == Some(&*proof_of_run(run, &question)) {
             return Ok(());
         }
         let (address, directory) = (self.address, data_dir.display());
@@ -154,7 +150,7 @@ impl NodeClient {
 
     /// Returns the body of the response to `GET path`.
     pub(crate) fn get(&self, path: &str) -> Result<Vec<u8>, ExitError> {
-        self.exchange("GET", path, &[])?.body_for(self)
+        self.body_of(&self.exchange("GET", path, &[])?)
     }
 
     pub(crate) fn get_json(&self, path: &str) -> Result<Value, ExitError> {
@@ -178,12 +174,12 @@ impl NodeClient {
 
     /// Sends an admin command. Returns when the node has completed the command.
     pub(crate) fn post(&self, path: &str) -> Result<(), ExitError> {
-        self.exchange("POST", path, &[])?.body_for(self).map(drop)
+        self.body_of(&self.exchange("POST", path, &[])?).map(drop)
     }
 
     /// Sends an admin command with a body, and returns its JSON response.
     pub(crate) fn post_json(&self, path: &str, body: &[u8]) -> Result<Value, ExitError> {
-        self.parse_json(&self.exchange("POST", path, body)?.body_for(self)?)
+        self.parse_json(&self.body_of(&self.exchange("POST", path, body)?)?)
     }
 
     /// Works like [`NodeClient::post_json`], but repeats the command while the node does not answer, or is overloaded.
@@ -202,13 +198,13 @@ impl NodeClient {
 
     /// Sends an admin command that may take longer than others, and returns its JSON response.
     pub(crate) fn post_json_within(&self, path: &str, limit: Duration) -> Result<Value, ExitError> {
-        self.parse_json(&self.exchange_within("POST", path, &[], limit)?.body_for(self)?)
+        self.parse_json(&self.body_of(&self.exchange_within("POST", path, &[], limit)?)?)
     }
 
     /// Changes roles or permissions. Returns when all live nodes know the change.
     pub(crate) fn change_access(&self, request: &AccessRequest) -> Result<(), ExitError> {
         let body = serde_json::to_string(request).expect("texts can always be serialized");
-        self.exchange("POST", "/access", body.as_bytes())?.body_for(self).map(drop)
+        self.body_of(&self.exchange("POST", "/access", body.as_bytes())?).map(drop)
     }
 
     fn parse_json(&self, response: &[u8]) -> Result<Value, ExitError> {
@@ -220,7 +216,7 @@ impl NodeClient {
         ExitError::new(ExitReason::Unanswered, format!("the HTTP API at {}: {why}", self.address))
     }
 
-    fn exchange(&self, method: &str, path: &str, body: &[u8]) -> Result<Response, ExitError> {
+    fn exchange(&self, method: &str, path: &str, body: &[u8]) -> Result<Response<Bytes>, ExitError> {
         self.exchange_within(method, path, body, LIMIT)
     }
 
@@ -230,14 +226,19 @@ impl NodeClient {
         path: &str,
         body: &[u8],
         limit: Duration,
-    ) -> Result<Response, ExitError> {
+    ) -> Result<Response<Bytes>, ExitError> {
         let runtime = runtime::task::runtime(1).map_err(system)?;
         let exchanged =
             runtime.block_on(runtime::time::timeout(limit, self.exchange_now(method, path, body)));
         exchanged.ok_or_else(|| self.unanswered("no response in time"))?
     }
 
-    async fn exchange_now(&self, method: &str, path: &str, body: &[u8]) -> Result<Response, ExitError> {
+    async fn exchange_now(
+        &self,
+        method: &str,
+        path: &str,
+        body: &[u8],
+    ) -> Result<Response<Bytes>, ExitError> {
         self.exchange_with(method, path, body, "").await
     }
 
@@ -248,124 +249,83 @@ impl NodeClient {
         path: &str,
         body: &[u8],
         question: &str,
-    ) -> Result<Response, ExitError> {
-        let authorization = self.authorization.as_ref();
-        let authorization =
-            authorization.map_or(String::new(), |value| format!("authorization: {value}\r\n"));
-        let head = format!(
-            "{method} {path} HTTP/1.1\r\nhost: {}\r\n{ADMIN_HEADER}: 1\r\n{RUN_HEADER}: {question}\r\n\
-             {authorization}content-length: {}\r\nconnection: close\r\n\r\n",
-            self.address,
-            body.len()
-        );
-        let request = [head.as_bytes(), body].concat();
-        let may_be_plaintext = self.is_local || self.authorization.is_none();
-        let mut response = match may_be_plaintext && !self.uses_tls.load(Ordering::Relaxed) {
-            true => {
-                self.exchange_plaintext(&request).await.map_err(|why| self.unanswered(&why.to_string()))?
-            }
-            false => Vec::new(),
-        };
-        // A listener that requires TLS closes a plaintext connection without a response.
-        if response.is_empty() {
-            response = self.exchange_encrypted(&request).await.map_err(|why| self.unanswered(&why))?;
-            self.uses_tls.fetch_or(!response.is_empty(), Ordering::Relaxed);
+    ) -> Result<Response<Bytes>, ExitError> {
+        let mut request = Request::builder()
+            .method(method)
+            .uri(path)
+            .header(header::HOST, self.address.to_string())
+            .header(header::CONTENT_LENGTH, body.len())
+            .header(header::CONNECTION, "close")
+            .header(ADMIN_HEADER, "1")
+            .header(&RUN_HEADER, question);
+        if let Some(authorization) = &self.authorization {
+            request = request.header(header::AUTHORIZATION, authorization.as_str());
         }
-        Ok(Response(response))
+        let request = request.body(Full::new(Bytes::copy_from_slice(body)));
+        let request = request.map_err(|error| self.unanswered(&format!("cannot request {path}: {error}")))?;
+
+        // A listener that requires TLS closes a plaintext connection without a response. The futures of hyper and TLS are
+        // large, so they are boxed.
+        let may_be_plaintext = self.is_local || self.authorization.is_none();
+        if may_be_plaintext && !self.uses_tls.load(Ordering::Relaxed) {
+            let response = Box::pin(self.exchange_plaintext(request.clone())).await;
+            if let Some(response) = response.map_err(|why| self.unanswered(&why))? {
+                return Ok(response);
+            }
+        }
+
+        let response =
+            Box::pin(self.exchange_encrypted(request)).await.map_err(|why| self.unanswered(&why))?;
+        let response = response.ok_or_else(|| self.unanswered("no HTTP response"))?;
+        self.uses_tls.store(true, Ordering::Relaxed);
+        Ok(response)
     }
 
-    /// Sends a request, and returns the whole response. It is empty if the node closes the connection.
-    async fn exchange_plaintext(&self, request: &[u8]) -> io::Result<Vec<u8>> {
-        let mut stream = runtime::net::connect(self.address).await?;
-        let mut response = Vec::new();
-        let exchanged = async {
-            stream.write_all(request).await?;
-            stream.take(ANSWER_BYTES_MAX).read_to_end(&mut response).await
-        };
-        let closed = [io::ErrorKind::ConnectionReset, io::ErrorKind::BrokenPipe];
-        let exchanged = exchanged.await;
-        match exchanged {
-            Err(error) if !closed.contains(&error.kind()) => Err(error),
-            _ => Ok(response),
-        }
+    /// Sends a request, and returns the response, or `None` if the node closes the connection without one.
+    async fn exchange_plaintext(
+        &self,
+        request: Request<Full<Bytes>>,
+    ) -> Result<Option<Response<Bytes>>, String> {
+        let stream = runtime::net::connect(self.address).await.map_err(|error| error.to_string())?;
+        http_exchange::exchange(stream, request).await
     }
 
     /// Does the same as [`NodeClient::exchange_plaintext`] over TLS.
-    async fn exchange_encrypted(&self, request: &[u8]) -> Result<Vec<u8>, String> {
-        let text = |error: &dyn std::fmt::Display| format!("TLS is required, and fails: {error}");
-        let channel = tls::channel_to_server(&self.host, &self.authorities, &Clock::real()).await;
-        let mut channel = channel.map_err(|error| {
+    async fn exchange_encrypted(
+        &self,
+        request: Request<Full<Bytes>>,
+    ) -> Result<Option<Response<Bytes>>, String> {
+        let config = tls::config_for_server(&self.host, &self.authorities, &Clock::real()).await;
+        let (config, name) = config.map_err(|error| {
             format!("TLS is required. Name the certificate authority of the node with --ca ({error})")
         })?;
-        let mut stream = runtime::net::connect(self.address).await.map_err(|error| error.to_string())?;
-        let (mut unsent, mut response) = (request, BytesMut::new());
-        loop {
-            let decrypted = channel.decrypt(&mut response);
-            // After a failure, this sends the reason to the node.
-            flush(&mut stream, &mut channel).await.map_err(|error| text(&error))?;
-            decrypted.map_err(|error| text(&error))?;
-            while !channel.is_handshaking() && !unsent.is_empty() {
-                let encrypted = channel.encrypt(unsent).map_err(|error| text(&error))?;
-                unsent = &unsent[encrypted..];
-                flush(&mut stream, &mut channel).await.map_err(|error| text(&error))?;
-            }
-            if channel.is_ended() || response.len() as u64 >= ANSWER_BYTES_MAX {
-                return Ok(response.to_vec());
-            }
-            channel.received.reserve(READ_BYTES);
-            if stream.read_buf(&mut channel.received).await.map_err(|error| text(&error))? == 0 {
-                return Ok(response.to_vec());
-            }
-        }
-    }
-}
 
-struct Response(Vec<u8>);
-
-impl Response {
-    /// Returns the status, and the length of the head. Returns `None` if these bytes are no response of HTTP.
-    fn parse<'a>(&'a self, headers: &'a mut [httparse::Header<'a>]) -> Option<(u16, usize)> {
-        let mut response = httparse::Response::new(headers);
-        match response.parse(&self.0) {
-            Ok(httparse::Status::Complete(length)) => Some((response.code?, length)),
-            _ => None,
-        }
+        let stream = runtime::net::connect(self.address).await.map_err(|error| error.to_string())?;
+        let stream = TlsConnector::from(config).connect(name, stream).await;
+        let stream = stream.map_err(|error| format!("TLS is required, and fails: {error}"))?;
+        http_exchange::exchange(stream, request).await
     }
 
-    fn header(&self, name: &str) -> Option<&str> {
-        let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
-        let mut response = httparse::Response::new(&mut headers);
-        response.parse(&self.0).ok()?;
-        let found = response.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name))?;
-        std::str::from_utf8(found.value).ok()
-    }
-
-    /// Returns the body of a successful response, and an error for all others. `client` has sent the request.
-    fn body_for(&self, client: &NodeClient) -> Result<Vec<u8>, ExitError> {
-        let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
-        let Some((code, length)) = self.parse(&mut headers) else {
-            return Err(client.unanswered("no HTTP response"));
-        };
-        let body = self.0.get(length..).unwrap_or_default();
+    /// Returns the body of a successful response, and an error for all others.
+    fn body_of(&self, response: &Response<Bytes>) -> Result<Vec<u8>, ExitError> {
+        let code = response.status().as_u16();
+        let body: &[u8] = response.body();
         if code == 200 {
-            let content_length = self.header("content-length").and_then(|length| length.parse().ok());
-            return match content_length == Some(body.len()) {
-                true => Ok(body.to_vec()),
-                false => Err(client.unanswered("the response is incomplete")),
-            };
+            return Ok(body.to_vec());
         }
+
         // Only proxies, and the checks of `Host` and `Origin`, answer without JSON.
         let (parsed, text) =
             (serde_json::from_slice::<Value>(body).unwrap_or_default(), String::from_utf8_lossy(body));
         let why = parsed["error"].as_str().unwrap_or(text.trim_end());
         Err(match code {
-            401 if client.authorization.is_none() => {
+            401 if self.authorization.is_none() => {
                 let hint = "add --user NAME, or --data-dir DIR on the machine of the node";
                 ExitError::new(ExitReason::Data, format!("{why} ({hint})"))
             }
             // The node has rejected the request. The body contains the reason.
             400..500 if !why.is_empty() => ExitError::new(ExitReason::Data, why),
-            _ => client.unanswered(&format!("the response was {code} {why}")),
+            _ => self.unanswered(&format!("the response was {code} {why}")),
         })
     }
 }
@@ -404,15 +364,7 @@ pub(crate) async fn exchange_async(
     body: &[u8],
 ) -> Result<Vec<u8>, ExitError> {
     let client = NodeClient::anonymous(address);
-    client.exchange_now(method, path, body).await?.body_for(&client)
-}
-
-/// Sends the encrypted bytes that wait in the channel.
-async fn flush(stream: &mut Stream, channel: &mut tls::ClientChannel) -> io::Result<()> {
-    let length = channel.unsent().len();
-    stream.write_all(channel.unsent()).await?;
-    channel.sent(length);
-    Ok(())
+    client.body_of(&client.exchange_now(method, path, body).await?)
 }
 
 /// Returns true if a node that listens on `listening` can be reached at `address`.
@@ -459,22 +411,19 @@ mod tests {
     }
 
     #[test]
-    fn responses_are_parsed_and_errors_have_their_exit_codes() {
+    fn errors_have_their_exit_codes() {
         let client = NodeClient::anonymous(([127, 0, 0, 1], 7070).into());
-        let parse = |response: &str| Response(response.into()).body_for(&client);
-        assert_eq!(parse("HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok").ok(), Some(b"ok".to_vec()));
-        for (response, exit, message) in [
-            ("HTTP/1.1 200 OK\r\ncontent-length: 3\r\n\r\nok", ExitReason::Unanswered, "incomplete"),
-            (
-                "HTTP/1.1 401 Unauthorized\r\n\r\n{\"error\":\"log in\"}",
-                ExitReason::Data,
-                "log in (add --user",
-            ),
-            ("HTTP/1.1 409 Conflict\r\n\r\nthe role exists\n", ExitReason::Data, "the role exists"),
-            ("HTTP/1.1 503 Busy\r\n\r\nlater\n", ExitReason::Unanswered, "503 later"),
-            ("SSH-2.0", ExitReason::Unanswered, "no HTTP response"),
+        let body_of = |status: u16, body: &'static str| {
+            client
+                .body_of(&Response::builder().status(status).body(Bytes::from(body)).expect("a valid status"))
+        };
+        assert_eq!(body_of(200, "ok").ok(), Some(b"ok".to_vec()));
+        for (status, body, exit, message) in [
+            (401, "{\"error\":\"log in\"}", ExitReason::Data, "log in (add --user"),
+            (409, "the role exists\n", ExitReason::Data, "the role exists"),
+            (503, "later\n", ExitReason::Unanswered, "503 later"),
         ] {
-            let error = parse(response).expect_err(response);
+            let error = body_of(status, body).expect_err(body);
             assert!(error.exit == exit && error.message.contains(message), "{}", error.message);
         }
     }
