@@ -27,7 +27,10 @@ use std::{
     time::Duration,
 };
 
+use clap::builder::PossibleValuesParser;
+
 use crate::{
+    args::{ApplicationArgs, Program, borrowed},
     cluster::{ClientProtocol, Cluster},
     exit_code, run, target,
     test::programs,
@@ -80,36 +83,38 @@ enum Servers<'a> {
     Other(&'a str),
 }
 
+/// Returns the parser that accepts the names of [`APPLICATIONS`].
+pub(crate) fn names() -> PossibleValuesParser {
+    PossibleValuesParser::new(APPLICATIONS.map(|application| application.name))
+}
+
 /// Runs the application that `args` names, on the servers that `args` describes.
-pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
-    match args {
-        ["hbase"] => return exit_code(hbase::run(root, None)),
-        ["hbase", "--binary", binary] => return exit_code(hbase::run(root, Some(binary))),
-        ["spanner-clients", rest @ ..] => return exit_code(spanner_clients::run(root, rest)),
-        ["spanner-speed", rest @ ..] => return exit_code(spanner_clients::measure(root, rest)),
-        ["spark"] => return exit_code(spark::run(root, None)),
-        ["spark", "--binary", binary] => return exit_code(spark::run(root, Some(binary))),
-        ["sql-frameworks", rest @ ..] => return exit_code(sql_frameworks::run(root, rest)),
-        ["sql-regression", rest @ ..] => return exit_code(sql_comparisons::run_regression(root, rest)),
-        ["sql-dump", rest @ ..] => {
-            return exit_code(sql_comparisons::run(root, "postgresql/large_dump.py", rest));
-        }
-        ["sql-speed", rest @ ..] => return exit_code(sql_speed::run(root, rest)),
-        _ => {}
+pub(crate) fn run(root: &Path, args: ApplicationArgs) -> ExitCode {
+    if let Some(program) = args.program {
+        return exit_code(run_program(root, program));
     }
-    let application = |name: &str| APPLICATIONS.iter().find(|known| known.name == name);
-    let Some(application) = args.first().copied().and_then(application) else {
-        return crate::usage();
-    };
-    let servers = match args {
-        [_] => Servers::Holdfast(1),
-        [_, "--nodes", "3"] => Servers::Holdfast(3),
-        [_, option, address] if option.strip_prefix("--") == Some(application.protocol.name) => {
-            Servers::Other(address)
-        }
-        _ => return crate::usage(),
-    };
+
+    let application = APPLICATIONS.iter().find(|known| Some(known.name) == args.name.as_deref());
+    let application = application.expect("clap accepts only these names");
+    let servers = args.server.as_deref().map_or(Servers::Holdfast(args.nodes.unwrap_or(1)), Servers::Other);
     exit_code(use_application(root, application, &servers))
+}
+
+fn run_program(root: &Path, program: Program) -> Result<(), Box<dyn Error>> {
+    match program {
+        Program::Hbase(server) => hbase::run(root, server.binary.as_deref()),
+        Program::Spark(server) => spark::run(root, server.binary.as_deref()),
+        Program::SpannerClients(passed) => spanner_clients::run(root, &borrowed(&passed.args)),
+        Program::SpannerSpeed(passed) => spanner_clients::measure(root, &borrowed(&passed.args)),
+        Program::SqlFrameworks { names, server, postgresql } => {
+            sql_frameworks::run(root, &borrowed(&names), server.binary.as_deref(), postgresql.as_deref())
+        }
+        Program::SqlRegression(passed) => sql_comparisons::run_regression(root, &borrowed(&passed.args)),
+        Program::SqlDump(passed) => {
+            sql_comparisons::run(root, "postgresql/large_dump.py", &borrowed(&passed.args))
+        }
+        Program::SqlSpeed(passed) => sql_speed::run(root, &borrowed(&passed.args)),
+    }
 }
 
 fn use_application(

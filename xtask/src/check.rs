@@ -26,13 +26,9 @@ use crate::{
     tidy,
 };
 
-/// Checks all that differs from the commit in `args`. By default, checks all that is not pushed yet.
-pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
-    let base = match args {
-        [] => unpushed_base(root),
-        [base] if !base.starts_with('-') => (*base).to_owned(),
-        _ => return crate::usage(),
-    };
+/// Checks all that differs from `commit`. By default, checks all that is not pushed yet.
+pub(crate) fn run(root: &Path, commit: Option<String>) -> ExitCode {
+    let base = commit.unwrap_or_else(|| unpushed_base(root));
     let mut report = Report::start();
     let Some(selection) = report.require("select", || select(root, &base)) else { return report.finish() };
     report.step("fmt", || fmt(root));

@@ -18,13 +18,8 @@ const TARGET_VARIABLE: &str = "HOLDFAST_FUZZ_TARGET";
 const TICKS_PER_SECOND: u64 = 100;
 
 /// Runs the targets whose names contain a filter, and prints a line for each.
-pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
-    let (filter, seconds) = match args {
-        [filter @ .., "--seconds", seconds] => (filter, seconds.parse().ok()),
-        filter => (filter, Some(120)),
-    };
-    let (..=1, Some(seconds @ 1..)) = (filter.len(), seconds) else { return crate::usage() };
-    match fuzz_all(&root.join("fuzz"), filter.first().unwrap_or(&""), seconds) {
+pub(crate) fn run(root: &Path, filter: &str, seconds: u32) -> ExitCode {
+    match fuzz_all(&root.join("fuzz"), filter, seconds) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(why) => {

@@ -11,12 +11,12 @@ use crate::{
 const MEGABYTES: &str = "100";
 
 /// Runs the tests against a release build, for the named protocols or for all.
-pub(crate) fn run(root: &Path, named: &[&str]) -> ExitCode {
+pub(crate) fn run(root: &Path, named: &[String]) -> ExitCode {
     let mut protocols = probes(root);
-    if protocols.is_empty() || !named.iter().all(|name| protocols.iter().any(|known| known == name)) {
-        return crate::usage();
+    if protocols.is_empty() || !named.iter().all(|name| protocols.contains(name)) {
+        return crate::invalid_args(&format!("the protocols are {}", protocols.join(", ")));
     }
-    protocols.retain(|protocol| named.is_empty() || named.contains(&protocol.as_str()));
+    protocols.retain(|protocol| named.is_empty() || named.contains(protocol));
     let mut report = Report::start();
     let Some(built) = Built::with_release(root, &mut report) else { return report.finish() };
     let mut jobs = Vec::new();

@@ -378,17 +378,9 @@ const SUITES: [Suite; 26] = [
     Suite { protocol: WEBHDFS, list: "opendal_webhdfs", ..OPENDAL },
 ];
 
-/// Runs the suites that `args` names, with the options in `args`.
-pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
-    let (name, source, is_recording) = match args {
-        [name] => (name, None, false),
-        [name, "--record"] => (name, None, true),
-        [name, "--source", source] => (name, Some(*source), false),
-        [name, "--source", source, "--record"] => (name, Some(*source), true),
-        [] => return list_names(),
-        _ => return crate::usage(),
-    };
-    let suites: Vec<&Suite> = SUITES.iter().filter(|suite| suite.name == *name).collect();
+/// Runs the suites that are called `name`. [`Suite::run`] explains the options.
+pub(crate) fn run(root: &Path, name: &str, source: Option<&str>, is_recording: bool) -> ExitCode {
+    let suites: Vec<&Suite> = SUITES.iter().filter(|suite| suite.name == name).collect();
     if suites.is_empty() {
         return list_names();
     }
@@ -409,8 +401,7 @@ pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
 fn list_names() -> ExitCode {
     let mut names = SUITES.map(|suite| suite.name).to_vec();
     names.dedup();
-    eprintln!("xtask: the suites are {}", names.join(", "));
-    ExitCode::from(2)
+    crate::invalid_args(&format!("the suites are {}", names.join(", ")))
 }
 
 impl Suite {

@@ -28,36 +28,42 @@ use self::{
     size::{LONG_PARTS, Size},
     source_checks::{ALL_CODE, SHIPPED_CODE, clippy, deny, doc, fmt, ruff},
 };
-use crate::{console, tidy};
+use crate::{
+    args::{TestArgs, borrowed},
+    console, invalid_args, tidy,
+};
 
 /// Runs the tests or the check that `args` names.
-pub(crate) fn run(root: &Path, args: &[&str]) -> ExitCode {
-    let is_recording = args.contains(&"--record");
-    let args: Vec<&str> = args.iter().copied().filter(|arg| *arg != "--record").collect();
+pub(crate) fn run(root: &Path, args: &TestArgs) -> ExitCode {
+    let (is_recording, filters) = (args.record, borrowed(&args.filters));
     let mut report = Report::start();
-    match args.as_slice() {
-        [] => _ = run_quick(root, is_recording, &mut report),
-        ["--more"] => _ = run_more(root, is_recording, &mut report),
-        ["--long"] => _ = long::run(root, &LONG_PARTS, &[], is_recording, &mut report),
-        ["--long", name, filters @ ..] => {
-            let Some(part) = LONG_PARTS.into_iter().find(|part| part.name == *name) else {
-                eprintln!("xtask: the parts are {}", LONG_PARTS.map(|part| part.name).join(", "));
-                return ExitCode::from(2);
+    match args.name.as_deref() {
+        None if args.more => _ = run_more(root, is_recording, &mut report),
+        None if args.long => _ = long::run(root, &LONG_PARTS, &[], is_recording, &mut report),
+        None => _ = run_quick(root, is_recording, &mut report),
+        Some(name) if args.long => {
+            let Some(part) = LONG_PARTS.into_iter().find(|part| part.name == name) else {
+                return invalid_args(&format!(
+                    "the parts are {}",
+                    LONG_PARTS.map(|part| part.name).join(", ")
+                ));
             };
-            long::run(root, &[part], filters, is_recording, &mut report);
+            long::run(root, &[part], &filters, is_recording, &mut report);
         }
-        ["fmt"] => report.step("fmt", || fmt(root)),
-        ["ruff"] => report.step("ruff", || ruff(root)),
-        ["doc"] => report.step("doc", || doc(root)),
-        ["deny"] => report.step("deny", || deny(root)),
-        ["tidy"] => report.step("tidy", || tidy::run(root)),
-        ["console"] => report.step("console", || console::check(root)),
-        ["clippy"] => report.step("clippy", || clippy(root, ALL_CODE)),
-        [name, filters @ ..] => {
-            let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.name() == *name) else {
-                return crate::usage();
+        Some("fmt") => report.step("fmt", || fmt(root)),
+        Some("ruff") => report.step("ruff", || ruff(root)),
+        Some("doc") => report.step("doc", || doc(root)),
+        Some("deny") => report.step("deny", || deny(root)),
+        Some("tidy") => report.step("tidy", || tidy::run(root)),
+        Some("console") => report.step("console", || console::check(root)),
+        Some("clippy") => report.step("clippy", || clippy(root, ALL_CODE)),
+        Some(name) => {
+            let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.name() == name) else {
+                return invalid_args(&format!(
+                    "`{name}` is no check and no kind of tests; see `cargo xtask help test`"
+                ));
             };
-            run_named(root, kind, filters, is_recording, &mut report);
+            run_named(root, kind, &filters, is_recording, &mut report);
         }
     }
     report.finish()

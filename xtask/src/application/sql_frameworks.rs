@@ -49,13 +49,14 @@ enum Server<'a> {
     Running(&'a str),
 }
 
-/// Runs the programs that `args` names, or all of them. Builds the server, unless `args` ends with a binary or an address.
-pub(super) fn run(root: &Path, args: &[&str]) -> Result<(), Box<dyn Error>> {
-    let (names, server) = match args {
-        [names @ .., "--binary", binary] => (names, Some(Server::Binary(binary.into()))),
-        [names @ .., "--postgresql", address] => (names, Some(Server::Running(address))),
-        names => (names, None),
-    };
+/// Runs the programs with these names, or all of them. Builds the server, unless it gets a binary or an address.
+pub(super) fn run(
+    root: &Path,
+    names: &[&str],
+    binary: Option<&str>,
+    address: Option<&str>,
+) -> Result<(), Box<dyn Error>> {
+    let server = binary.map(|binary| Server::Binary(binary.into())).or(address.map(Server::Running));
     let known = PROGRAMS.map(|(name, _)| name);
     if let Some(unknown) = names.iter().find(|name| !known.contains(name)) {
         return Err(format!("`{unknown}` is none of the programs: {}", known.join(", ")).into());
