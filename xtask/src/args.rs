@@ -96,7 +96,7 @@ pub(crate) struct TestArgs {
     /// Notes the times of the tests
     #[arg(long)]
     pub(crate) record: bool,
-    /// A kind of tests (unit, sim, it), or a check (fmt, clippy, tidy, console, ruff, doc, deny)
+    /// A kind of tests (unit, sim, it), or a check (fmt, clippy, tidy, console, ruff, mypy, doc, deny)
     pub(crate) name: Option<String>,
     /// Runs only the tests whose names contain one of these texts
     pub(crate) filters: Vec<String>,

@@ -20,7 +20,7 @@ use crate::{
         built::Built,
         clients::Tools,
         report::Report,
-        source_checks::{SHIPPED_CODE, clippy, fmt},
+        source_checks::{clippy, fmt},
         times::TestTimes,
     },
     tidy,
@@ -34,7 +34,7 @@ pub(crate) fn run(root: &Path, commit: Option<String>) -> ExitCode {
     report.step("fmt", || fmt(root));
     report.step("tidy", || tidy::run(root));
     report.step("console", || console::check(root));
-    report.step("clippy", || clippy(root, SHIPPED_CODE));
+    report.step("clippy", || clippy(root));
     if let Some(built) = Built::new(root, &mut report, Tools::All) {
         let (times, mut jobs) = (TestTimes::read(root).unwrap_or_default(), built.jobs());
         let all = jobs.len();

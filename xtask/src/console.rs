@@ -7,7 +7,7 @@ use std::{
     process::Command,
 };
 
-use crate::{node, run, test::count::TestCount};
+use crate::{node, run, test::count::TestCount, tidy::old_files::new_files};
 
 /// Folders that the build writes.
 const OUTPUTS: [&str; 2] = ["src", "dist"];
@@ -21,20 +21,36 @@ pub(crate) fn update(root: &Path) -> Result<PathBuf, String> {
     Ok(source.join("dist"))
 }
 
-/// Fails if [`update`] would change a file. The check is skipped if the tools cannot be installed.
+/// Fails if [`update`] would change a file, or if the linter objects to a new file. The check is skipped if the tools
+/// cannot be installed.
 pub(crate) fn check(root: &Path) -> TestCount {
     let (source, copy) = folders(root);
     if let Err(why) = node::modules(&source, &copy) {
-        eprintln!("xtask: the built files of the console are not checked: {why}");
+        eprintln!("xtask: the console is not checked: {why}");
         return TestCount::SKIPPED;
     }
     let is_current = |folder: &&str| {
         run::succeeds(Command::new("diff").arg("-rq").arg(source.join(folder)).arg(copy.join(folder)))
     };
     TestCount::of(build(&source, &copy).and_then(|()| match OUTPUTS.iter().all(is_current) {
-        true => Ok(()),
+        true => lint(root, &copy),
         false => Err("the files of the console are outdated: run `cargo xtask console`".to_owned()),
     }))
+}
+
+/// Checks the new sources with the recommended rules of Biome, which is installed in `copy`.
+fn lint(root: &Path, copy: &Path) -> Result<(), String> {
+    let files = new_files(root, |path| {
+        let is_code = [".ts", ".tsx", ".js", ".css"].iter().any(|ending| path.ends_with(ending));
+        is_code && path.starts_with("console/") && !path.starts_with("console/dist/")
+    })?;
+
+    // Without paths, Biome would check the whole workspace.
+    if files.is_empty() {
+        return Ok(());
+    }
+    let mut biome = Command::new(copy.join("node_modules/.bin/biome"));
+    run::require(biome.current_dir(root).args(["lint", "--error-on-warnings"]).args(files))
 }
 
 fn folders(root: &Path) -> (PathBuf, PathBuf) {

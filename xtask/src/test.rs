@@ -26,7 +26,7 @@ use self::{
     job::{Job, Kind},
     report::Report,
     size::{LONG_PARTS, Size},
-    source_checks::{ALL_CODE, SHIPPED_CODE, clippy, deny, doc, fmt, ruff},
+    source_checks::{clippy, deny, doc, fmt, mypy, ruff},
 };
 use crate::{
     args::{TestArgs, borrowed},
@@ -52,11 +52,12 @@ pub(crate) fn run(root: &Path, args: &TestArgs) -> ExitCode {
         }
         Some("fmt") => report.step("fmt", || fmt(root)),
         Some("ruff") => report.step("ruff", || ruff(root)),
+        Some("mypy") => report.step("mypy", || mypy(root)),
         Some("doc") => report.step("doc", || doc(root)),
         Some("deny") => report.step("deny", || deny(root)),
         Some("tidy") => report.step("tidy", || tidy::run(root)),
         Some("console") => report.step("console", || console::check(root)),
-        Some("clippy") => report.step("clippy", || clippy(root, ALL_CODE)),
+        Some("clippy") => report.step("clippy", || clippy(root)),
         Some(name) => {
             let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.name() == name) else {
                 return invalid_args(&format!(
@@ -83,7 +84,8 @@ fn run_more(root: &Path, is_recording: bool, report: &mut Report) -> Option<()> 
     let built = Built::after(root, report, Tools::All, |report| {
         report.step("console", || console::check(root));
         report.step("ruff", || ruff(root));
-        report.step("clippy", || clippy(root, SHIPPED_CODE));
+        report.step("mypy", || mypy(root));
+        report.step("clippy", || clippy(root));
     })?;
     runner::run_size(root, Size::More, built.jobs_of(Size::More), is_recording, report);
     Some(())

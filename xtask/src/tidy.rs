@@ -10,6 +10,7 @@ mod forbidden_words;
 mod fuzz_targets;
 mod import_cycles;
 mod layers;
+pub(crate) mod old_files;
 mod sources;
 mod stats;
 mod test_costs;
@@ -22,7 +23,7 @@ use sources::Sources;
 /// Name of a rule, and the function that returns its violations in the form `file:line: reason`.
 type Rule = (&'static str, fn(&Sources) -> Vec<String>);
 
-const RULES: [Rule; 25] = [
+const RULES: [Rule; 26] = [
     ("a crate uses only crates in folders further down", layers::dependencies),
     ("modules import each other only in the listed cycles", import_cycles::cycles),
     ("a public type's name is used once in the workspace", layers::type_names),
@@ -45,6 +46,7 @@ const RULES: [Rule; 25] = [
     ("the fuzzer has every fuzz target, and its README too", fuzz_targets::listed),
     ("no C++, and C only from listed crates", layers::compilers),
     ("scripts are executable", documents::scripts),
+    ("the files that linters skip for their age exist", old_files::exist),
     ("the recorded times of each size of tests fit its budget", test_costs::budgets),
     ("the page about tests lists every long part", test_costs::long_parts),
     ("the tests reuse the build of the server", test_costs::shared_build),

@@ -10,7 +10,7 @@ use super::{
     report::Report,
     runner,
     size::{LongPart, Profile, RELEASE, Size},
-    source_checks::{ALL_CODE, clippy, deny, doc},
+    source_checks::{deny, doc},
 };
 
 /// Runs the tests of `parts` that match `filters`. Returns `None` after reporting why a part cannot run.
@@ -32,7 +32,6 @@ pub(crate) fn run(
         }
         let (started, first_step) = (Instant::now(), report.steps());
         if part == RELEASE {
-            report.step("clippy of tests", || clippy(root, ALL_CODE));
             report.step("doc", || doc(root));
             report.step("deny", || deny(root));
         }

@@ -30,7 +30,7 @@ pub(crate) enum Profile {
     Sim,
 }
 
-/// Repeats the integration tests of the smaller sizes, and runs clippy on all code, rustdoc and cargo-deny.
+/// Repeats the integration tests of the smaller sizes, and runs rustdoc and cargo-deny.
 pub(crate) const RELEASE: LongPart = LongPart { name: "release", profile: Profile::Release };
 pub(crate) const MODELS: LongPart = LongPart { name: "models", profile: Profile::Sim };
 pub(crate) const BUGS: LongPart = LongPart { name: "bugs", profile: Profile::Sim };

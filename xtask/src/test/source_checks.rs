@@ -1,14 +1,9 @@
-//! Runs the tools that check the sources: rustfmt, clippy, rustdoc, cargo-deny and ruff.
+//! Runs the tools that check the sources: rustfmt, clippy, rustdoc, cargo-deny, ruff and mypy.
 
 use std::{path::Path, process::Command};
 
 use super::count::TestCount;
-use crate::{in_ci, python, run};
-
-/// Selects the server for clippy.
-pub(crate) const SHIPPED_CODE: &[&str] = &["--package", "server"];
-/// Selects all programs and their tests for clippy.
-pub(crate) const ALL_CODE: &[&str] = &["--workspace", "--all-targets"];
+use crate::{in_ci, python, run, tidy::old_files::new_files};
 
 /// Checks the formatting. A minimal installation of Rust lacks rustfmt, so only CI requires it.
 pub(crate) fn fmt(root: &Path) -> TestCount {
@@ -19,9 +14,10 @@ pub(crate) fn fmt(root: &Path) -> TestCount {
     TestCount::one(run::succeeds(run::cargo(root).args(["fmt", "--all", "--check"])))
 }
 
-pub(crate) fn clippy(root: &Path, selection: &[&str]) -> TestCount {
+/// Checks all programs and their tests. One run shares the work for the libraries between them.
+pub(crate) fn clippy(root: &Path) -> TestCount {
     let mut cargo = run::cargo(root);
-    cargo.arg("clippy").args(selection).args(["--", "-D", "warnings"]);
+    cargo.args(["clippy", "--workspace", "--all-targets", "--", "-D", "warnings"]);
     TestCount::one(run::succeeds(&mut cargo))
 }
 
@@ -53,6 +49,19 @@ pub(crate) fn ruff(root: &Path) -> TestCount {
         let ruff = python::environment_with(root, "requirements/ruff.txt", "ruff")?.with_file_name("ruff");
         run::require(Command::new(&ruff).current_dir(root).arg("check"))?;
         run::require(Command::new(&ruff).current_dir(root).args(["format", "--check"]))
+    };
+    TestCount::of(check())
+}
+
+/// Checks the types of the new Python programs that are no tests, against `mypy.ini`.
+pub(crate) fn mypy(root: &Path) -> TestCount {
+    let check = || {
+        // Each file gets its own run, because mypy rejects two programs with the same name in different folders.
+        for file in new_files(root, |path| path.ends_with(".py") && !path.starts_with("tests/"))? {
+            let python = python::environment_with(root, "requirements/mypy.txt", "mypy")?;
+            run::require(Command::new(python).current_dir(root).args(["-m", "mypy"]).arg(file))?;
+        }
+        Ok(())
     };
     TestCount::of(check())
 }
