@@ -28,7 +28,6 @@ use crate::{
     Node,
     census::{
         self, Census,
-        moves::describe_bytes,
         report::{DiskReport, Reporter},
     },
 };
@@ -131,7 +130,10 @@ fn judge(census: &Census) -> Health {
     problems.extend(of_sets.iter().flat_map(|find| find(census, &moves)));
     let moving_bytes = census.incoming_bytes(&moves).values().sum();
     if moving_bytes > 0 {
-        problems.push(format!("about {} must still be copied to other nodes", describe_bytes(moving_bytes)));
+        problems.push(format!(
+            "about {} must still be copied to other nodes",
+            core_types::size_text(moving_bytes)
+        ));
     }
     if problems.is_empty() && !census.is_catalog_current {
         problems.push("the leader of the catalog has not answered in time".to_owned());

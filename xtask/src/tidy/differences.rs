@@ -9,21 +9,25 @@ const KINDS: [&str; 4] = ["Refused", "Limits and costs", "Shown differently", "A
 const ACCEPTED: &str = "Accepted only here";
 /// The pages that may have the heading [`ACCEPTED`]. This list only shrinks.
 const PAGES_WITH_ACCEPTED: [&str; 3] =
-    ["docs/postgresql/compatibility.md", "docs/spanner/compatibility.md", REGRESSION_PAGE];
+    ["docs/postgresql/differences.md", "docs/spanner/compatibility.md", REGRESSION_PAGE];
 
-/// The page that consists only of differences.
 const REGRESSION_PAGE: &str = "tests/applications/sql-regression/differences.md";
 
 pub(super) fn headings(sources: &Sources) -> Vec<String> {
     let is_page = |file: &&SourceFile| {
-        file.path == REGRESSION_PAGE
-            || file.path.starts_with("docs/") && file.path.ends_with("/compatibility.md")
+        let is_list = ["/compatibility.md", "/protocol.md"].iter().any(|name| file.path.ends_with(name));
+        is_whole_page(file) || file.path.starts_with("docs/") && is_list
     };
     sources.files.iter().filter(is_page).flat_map(misplaced_lines).collect()
 }
 
+/// Returns whether a page consists only of differences.
+fn is_whole_page(file: &SourceFile) -> bool {
+    file.path.ends_with("/differences.md")
+}
+
 fn misplaced_lines(file: &SourceFile) -> Vec<String> {
-    let is_whole_page = file.path == REGRESSION_PAGE;
+    let is_whole_page = is_whole_page(file);
     let kind_mark = if is_whole_page { "## " } else { "### " };
     let is_kind =
         |name| KINDS.contains(&name) || name == ACCEPTED && PAGES_WITH_ACCEPTED.contains(&file.path.as_str());

@@ -102,7 +102,8 @@ pub(super) fn protocol_operations(sources: &Sources) -> Vec<String> {
     let mut broken = Vec::new();
     for protocol in protocols(sources) {
         let paths = reference_pages(protocol);
-        let pages = paths.iter().filter_map(|path| sources.file(path));
+        let of_messages = sources.file(&format!("docs/{protocol}/protocol.md"));
+        let pages = paths.iter().filter_map(|path| sources.file(path)).chain(of_messages);
         let text: String = pages.map(|page| letters(&page.text)).collect();
         let operations = format!("protocols/{protocol}/src/ops/");
         for file in sources.rust() {

@@ -74,5 +74,3 @@ impl Census {
         incoming
     }
 }
-
-pub(crate) use core_types::size_text as describe_bytes;

@@ -15,7 +15,7 @@ use catalog::{
 use core_types::{Error, ErrorKind, NodeId};
 
 use crate::{
-    census::{self, Census, moves::describe_bytes, report::Reporter},
+    census::{self, Census, report::Reporter},
     health::damage::damaged_copies,
 };
 
@@ -82,7 +82,7 @@ fn check_room(census: &Census, ids: &[NodeId]) -> Result<(), Error> {
     let shortages = after.cluster.active_nodes().filter_map(|node| {
         let needed = *incoming.get(&node.id)?;
         let room = after.reports.get(&node.id)?.disk?.space().spare_bytes();
-        let [needed_text, room_text] = [needed, room].map(describe_bytes);
+        let [needed_text, room_text] = [needed, room].map(core_types::size_text);
         (needed > room)
             .then(|| format!("node {} would get about {needed_text} and has room for {room_text}", node.id))
     });
@@ -238,7 +238,7 @@ mod tests {
             report.disk = Some(space.into());
         }
         let refusal = check_decommissions(&census, &[NodeId(3)]).unwrap_err().message;
-        assert!(refusal.contains("node 4 would get about 300 MiB and has room for 200 MiB"), "{refusal}");
+        assert!(refusal.contains("node 4 would get about 314 MB and has room for 209 MB"), "{refusal}");
         assert!(check_decommissions(&census, &[NodeId(4)]).is_ok(), "this node has no data");
         census.cluster.nodes[3].state = NodeState::Removed;
         assert!(check_decommissions(&census, &[NodeId(3)]).is_ok(), "the two other nodes have all data");

@@ -1,6 +1,6 @@
-//! Writes the first part of `docs/postgresql/compatibility.md`, which tells what Holdfast supports of PostgreSQL.
+//! Writes `docs/postgresql/features.md`, which tells what Holdfast supports of PostgreSQL.
 //!
-//! `compatibility_page.txt` has the prose of this part, with names in braces where this test inserts tables and lists.
+//! `features_page.txt` has the prose of this page, with names in braces where this test inserts tables and lists.
 //! `compatibility.txt` has a sample of each feature, which the test runs. The environment variable `GOLDEN=write`
 //! makes the test write the page instead of comparing it.
 
@@ -134,12 +134,12 @@ async fn page() -> String {
         ("django", suite("django")),
         ("tokio-postgres", suite("tokio_postgres")),
     ];
-    let prose = include_str!("compatibility_page.txt").to_owned();
+    let prose = include_str!("features_page.txt").to_owned();
     parts.iter().fold(prose, |page, (name, text)| page.replace(&format!("{{{name}}}"), text))
 }
 
 #[tokio::test]
 async fn the_page_about_compatibility_is_up_to_date() {
-    let path = format!("{ROOT}/docs/postgresql/compatibility.md");
-    runtime::testing::check_generated_page(path, &page().await);
+    let path = format!("{ROOT}/docs/postgresql/features.md");
+    runtime::testing::check_golden(path, &page().await);
 }
