@@ -68,7 +68,7 @@ pub use objects::{
     ObjectWrite, Objects, PublicAccessBlock, RetentionMode, RetentionPeriod, UploadId, VersionChange,
     VersionId, VersionLock, VersionRetention, Versioning, WriteConditions,
 };
-pub use replica_set::{RangeStore, ReplicaMoves, ReplicaSet};
+pub use replica_set::{DEFAULT_REPLICAS, RangeStore, ReplicaMoves, ReplicaSet};
 pub use ring::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};
 pub use state_machines::{
     BlockingTask, CallHandler, EmptyStateStore, Proposal, RaftRole, RaftStatus, RangeMachines, ReadError,

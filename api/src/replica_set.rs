@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{OBJECTS_GROUP, Placement};
 
+/// Number of replicas if a topic names none and the cluster has enough nodes.
+pub const DEFAULT_REPLICAS: usize = 3;
+
 /// Number of the low bits in the id of a range's Raft group that hold the number of the range.
 const RANGE_BITS: u32 = 16;
 

@@ -239,7 +239,7 @@ impl Settings {
     pub(crate) fn components(&self) -> Result<ComponentSettings, ExitError> {
         let (mut node, mut protocols) = (self.node.clone(), Vec::new());
         let total = self.memory_total.unwrap_or(MemoryTotal::UNLIMITED);
-        total.limit_data(&mut node);
+        total.limit_data(&mut node, self.is_in_memory);
         let limits = NodeLimits {
             memory_budget_bytes: node.memory_budget_bytes,
             max_state_bytes: total.max_state_bytes(),

@@ -41,7 +41,9 @@ pub(crate) fn check(root: &Path) -> TestCount {
 /// Checks the new sources with the recommended rules of Biome, which is installed in `copy`.
 fn lint(root: &Path, copy: &Path) -> Result<(), String> {
     let files = new_files(root, |path| {
-        let is_code = [".ts", ".tsx", ".js", ".css"].iter().any(|ending| path.ends_with(ending));
+        let is_code = [".ts", ".tsx", ".mts", ".js", ".jsx", ".mjs", ".css"]
+            .iter()
+            .any(|ending| path.ends_with(ending));
         is_code && path.starts_with("console/") && !path.starts_with("console/dist/")
     })?;
 

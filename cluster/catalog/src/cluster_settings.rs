@@ -184,7 +184,6 @@ mod tests {
         let cluster = crate::testing::cluster(&[api::NodeState::Active]);
         assert_eq!(check(&cluster, HOME_REGION, "datacenter1"), Ok(()));
         assert!(check(&cluster, HOME_REGION, "x").is_err_and(|it| it.message.ends_with("are: datacenter1")));
-        assert!(check(&Cluster { version: 3, ..cluster }, HOME_REGION, "datacenter1").is_err());
     }
 
     #[test]

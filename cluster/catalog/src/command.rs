@@ -5,8 +5,8 @@
 use std::net::IpAddr;
 
 use api::{
-    AccessChange, AccessRules, BackupSchedule, Completion, NodeDescriptor, NodeState, Placement, RangeStore,
-    Restoration, Schema, SchemaChange, TableAlteration, TopicChange,
+    AccessChange, AccessRules, BackupSchedule, NodeDescriptor, NodeState, Placement, RangeStore, Restoration,
+    Schema, SchemaChange, TableAlteration, TopicChange,
 };
 use bytes::Bytes;
 use core_types::{DecodeError, Decoder, Encoder, Error, GroupId, KeyspaceId, NodeId, RoleId};
@@ -93,15 +93,6 @@ pub enum Growth {
     Definitions,
     /// The command adds this number of partitions to a topic.
     Partitions(usize),
-}
-
-/// Proposes commands to the catalog's Raft group, and waits until committed commands are applied.
-pub trait CommandProposer: Send + Sync {
-    /// Completes when this node has applied the command. The result is the id that the command has assigned, or 0.
-    fn propose_command(&self, command: &CatalogCommand, completion: Completion<u64>);
-
-    /// Completes when this node has applied all commands that were committed before the call. Fails without a majority.
-    fn await_committed(&self, completion: Completion<crate::CurrentCatalog>);
 }
 
 impl CatalogCommand {

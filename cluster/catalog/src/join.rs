@@ -387,7 +387,7 @@ mod tests {
 
     #[test]
     fn a_full_cluster_only_replaces_nodes() {
-        for (version, max) in [(3, 64), (4, 128)] {
+        for (version, max) in [(3, 128), (5, 128)] {
             let join = |count, replaces| {
                 let member = |id| NodeDescriptor {
                     addresses: listener_at(id as u16),

@@ -31,6 +31,7 @@ pub mod move_timer;
 mod nodes_and_groups;
 mod outdated_plan;
 mod placement;
+mod proposer;
 mod published;
 mod ranges;
 pub mod reconcile;
@@ -59,9 +60,10 @@ pub use cluster_settings::{
     CLUSTER_SETTINGS, ClusterSetting, HOME_REGION, SWEEPS, check as check_setting, home_region, move_percent,
     replace_after,
 };
-pub use command::{CatalogCommand, CommandProposer, Growth, decode_result};
+pub use command::{CatalogCommand, Growth, decode_result};
 pub use current::CurrentCatalog;
 pub use identity::{FIRST_NODE, NodeIdentity};
+pub use proposer::CommandProposer;
 pub use published::PublishedCatalog;
 pub use state_machine::{CatalogObserver, CatalogStateMachine, PARTITION_BYTES};
 

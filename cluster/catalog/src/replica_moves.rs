@@ -13,14 +13,11 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use api::{NodeState, ReplicaSet, StateChanges, Topic};
+use api::{DEFAULT_REPLICAS, NodeState, ReplicaSet, StateChanges, Topic};
 use core_types::{Error, GroupId, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::{removal_guard::remains, state::CatalogState};
-
-/// Number of replicas if a topic names none and the cluster has enough nodes.
-pub(crate) const DEFAULT_REPLICAS: usize = 3;
 
 /// Begins or finishes a move. A step has no effect if another move has begun since it was planned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

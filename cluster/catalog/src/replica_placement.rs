@@ -20,12 +20,13 @@ use std::{
 };
 
 use api::{
-    Cluster, DiskLevel, NewPartitions, NodeDescriptor, NodeState, RangeStore, ReplicaSet, Topic, Topics,
+    Cluster, DEFAULT_REPLICAS, DiskLevel, NewPartitions, NodeDescriptor, NodeState, RangeStore, ReplicaSet,
+    Topic, Topics,
 };
 use core_types::{Error, NodeId};
 
 use crate::{
-    replica_moves::{DEFAULT_REPLICAS, MoveAction, MoveStep},
+    replica_moves::{MoveAction, MoveStep},
     ring_change::is_in,
     topics::MAX_REPLICAS,
     topology::{Crowding, Topology},

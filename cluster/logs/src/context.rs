@@ -50,6 +50,8 @@ pub enum ReplicaFault {
 pub struct LogsSettings {
     /// Size of the batches in memory from which on they are written to a file. At twice this size, appends wait.
     pub file_bytes: usize,
+    /// Size of the batches that may wait to be proposed. Connections limit them too, but may end while they wait.
+    pub waiting_bytes: usize,
     /// Maximum size of a record of the WAL.
     pub max_record_bytes: usize,
     pub raft: RaftSettings,

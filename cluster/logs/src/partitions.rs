@@ -69,9 +69,6 @@ const MAX_UNSYNCED_BYTES: usize = 4 << 20;
 /// Size of the batches of this node's producers that may wait for a majority.
 const MAX_UNCOMMITTED_BYTES: usize = 16 << 20;
 
-/// Size of the batches that may wait to be proposed. Connections limit them too, but may end while they wait.
-const MAX_WAITING_BYTES: usize = 256 << 20;
-
 /// The partitions of a node.
 pub struct Partitions {
     context: Arc<LogsContext>,
@@ -341,7 +338,7 @@ impl Partitions {
     }
 
     fn queue_append(&mut self, append: PendingEntry) {
-        if self.waiting_bytes >= MAX_WAITING_BYTES {
+        if self.waiting_bytes >= self.context.settings.waiting_bytes {
             return append.completion.complete(Err(Error::busy("too many batches wait for the disk")));
         }
         self.waiting_bytes += append.entry.len();

@@ -156,6 +156,7 @@ impl Settings {
             (self.memory_budget_bytes / 16).min(self.log_retained_bytes as usize / 4).min(BATCH_FILE_BYTES);
         LogsSettings {
             file_bytes,
+            waiting_bytes: (self.memory_budget_bytes / 2).clamp(64 << 20, 256 << 20),
             max_record_bytes: self.log.max_record_bytes as usize,
             // Heartbeats of partitions may wait behind many megabytes of batches.
             raft: RaftSettings { live_timeout_factor: 4, ..self.groups },

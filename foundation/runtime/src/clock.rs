@@ -40,7 +40,7 @@ impl ConfirmedTime {
 }
 
 /// The time by which data is deleted for its age. It follows a jump of the wall clock to the future only after an hour, and
-/// is the start of 1970 while the wall clock is not confirmed. Whatever deletes by age takes this type, and no number.
+/// is the start of 1970 while the wall clock is not confirmed. Whatever deletes by age starts from this type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExpiryTime(u64);
 

@@ -112,6 +112,11 @@ impl ConnectionQuota {
         self.1.part(limit_bytes, GUARANTEED_BYTES)
     }
 
+    /// Creates the budget of one listener's connections. Each listener may exceed the clients' memory by a sixteenth of it.
+    pub(crate) fn memory_budget(&self, limit_bytes: usize) -> MemoryBudget {
+        MemoryBudget::of(self.memory_part(limit_bytes), self.1.limit() / 16)
+    }
+
     /// Returns the permits for a new connection: one of the quota, and one of the listener. If none is free,
     /// disconnects clients that have not logged in, and waits for their permits. Returns `None` if there are no such
     /// clients.

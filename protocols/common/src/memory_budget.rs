@@ -39,18 +39,27 @@ struct Shared {
     /// Number of connections.
     sharers: AtomicUsize,
     limit: usize,
+    /// Sum of the equal shares, which connections get even while the pool or its parent is full.
+    assured: usize,
 }
 
 impl MemoryBudget {
     /// Creates a budget of `limit` bytes, all of them free.
     pub fn new(limit: usize) -> MemoryBudget {
-        MemoryBudget::of(MemoryPool::new(limit))
+        MemoryBudget::of(MemoryPool::new(limit), limit)
     }
 
-    /// Creates a budget that has all of `pool`.
-    pub(crate) fn of(pool: MemoryPool) -> MemoryBudget {
+    /// Creates a budget that has all of `pool`. The equal shares of the connections add up to at most `assured` bytes.
+    pub(crate) fn of(pool: MemoryPool, assured: usize) -> MemoryBudget {
         let (limit, (before_login, sharers)) = (pool.limit(), Default::default());
-        let shared = Shared { users: MemoryShares::new(pool.clone()), pool, before_login, sharers, limit };
+        let shared = Shared {
+            users: MemoryShares::new(pool.clone()),
+            pool,
+            before_login,
+            sharers,
+            limit,
+            assured: assured.min(limit),
+        };
         MemoryBudget { shared: Arc::new(shared), of_user: OnceLock::new() }
     }
 
@@ -82,6 +91,11 @@ impl MemoryBudget {
         self.pool().has_room(bytes)
     }
 
+    /// Returns true if the connection cannot take `bytes` more, or half of all that it could ever get if that is less.
+    pub fn is_scarce(&self, bytes: usize) -> bool {
+        !self.has_room(bytes.min(self.pool().limit() / 2))
+    }
+
     /// Returns true if the clients that have not logged in use more than half of the budget.
     pub(crate) fn is_over_before_login(&self) -> bool {
         self.shared.before_login.used() > self.shared.limit / 2
@@ -97,9 +111,9 @@ impl MemoryBudget {
         self.shared.sharers.fetch_sub(1, Ordering::Relaxed);
     }
 
-    /// Returns one connection's equal share of the budget, in bytes: the limit divided by the number of connections.
+    /// Returns one connection's equal share of the budget, in bytes.
     pub(crate) fn share(&self) -> usize {
-        self.shared.limit / self.shared.sharers.load(Ordering::Relaxed).max(1)
+        self.shared.assured / self.shared.sharers.load(Ordering::Relaxed).max(1)
     }
 
     /// Returns the number of bytes that all connections use.

@@ -88,8 +88,8 @@ pub struct ProtocolSetup {
 }
 
 impl ProtocolSetup {
-    /// Returns the most memory for the watches of one protocol. They last as long as their sessions, so they must not borrow.
-    pub fn max_watch_bytes(&self) -> usize {
+    /// Returns the most memory for what one protocol keeps between requests, such as watches. The load of others must not refuse that.
+    pub fn max_lasting_bytes(&self) -> usize {
         self.quota.memory().limit() / 8
     }
 }

@@ -8,8 +8,7 @@ use runtime::panics::ClientScope;
 use tokio::sync::Semaphore;
 
 use crate::{
-    ConnectionContext, ConnectionHandler, ConnectionLimits, MemoryBudget, Outbox, Shutdown, TlsPolicy,
-    TlsUpgrade,
+    ConnectionContext, ConnectionHandler, ConnectionLimits, Outbox, Shutdown, TlsPolicy, TlsUpgrade,
     connection::{ConnectionDriver, DisconnectReason, Encryption},
     connection_quota::{ConnectionPermit, LoginDeadline, PendingLogin},
     counters::ConnectionMetrics,
@@ -97,7 +96,7 @@ async fn accept_connections(setup: ListenerSetup, server: Server) {
         tls,
         context: ListenerContext {
             protocol,
-            budget: Arc::new(MemoryBudget::of(limits.quota.memory_part(limits.budget_bytes))),
+            budget: Arc::new(limits.quota.memory_budget(limits.budget_bytes)),
             metrics: Arc::new(ConnectionMetrics::new(protocol)),
             users: Arc::default(),
             limits,

@@ -59,7 +59,7 @@ pub static PROTOCOL: ProtocolSpec = ProtocolSpec {
 
 impl ProtocolSettings for Settings {
     fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
-        self.watch_bytes = self.watch_bytes.min(setup.max_watch_bytes());
+        self.watch_bytes = self.watch_bytes.min(setup.max_lasting_bytes());
         (self.tls, self.connections.quota, self.host_names) = (setup.tls, setup.quota, setup.host_names);
         Arc::new(create(*self, setup.clock, setup.entropy).1)
     }

@@ -90,7 +90,7 @@ impl RequestSplitter for Splitter {
 
     fn is_full(&self, requests: usize, bytes: usize) -> bool {
         let Connection { client, is_established, .. } = &*self.0;
-        let may_pipeline = client.budget.has_room(SCARCE_BYTES) && is_established.load(Ordering::Relaxed);
+        let may_pipeline = !client.budget.is_scarce(SCARCE_BYTES) && is_established.load(Ordering::Relaxed);
         let max_requests = if may_pipeline { MAX_REQUESTS } else { 1 };
         requests >= max_requests || bytes >= MAX_REQUEST_BYTES
     }

@@ -32,8 +32,11 @@ pub(crate) struct ProducerMemory {
 }
 
 impl ProducerMemory {
-    pub(crate) fn new(pool: MemoryPool) -> ProducerMemory {
-        ProducerMemory { shares: MemoryShares::new(pool), partitions: Mutex::default() }
+    pub(crate) fn new(limit_bytes: usize) -> ProducerMemory {
+        ProducerMemory {
+            shares: MemoryShares::new(MemoryPool::new(limit_bytes)),
+            partitions: Mutex::default(),
+        }
     }
 
     /// Fails if the producer is new to the partition, and the share of its user is used up.
@@ -76,7 +79,7 @@ mod tests {
 
     #[test]
     fn one_user_leaves_room_for_the_producers_of_others() {
-        let memory = ProducerMemory::new(MemoryPool::new(100 * PRODUCER_BYTES));
+        let memory = ProducerMemory::new(100 * PRODUCER_BYTES);
         let admit = |user, topic, id| memory.admit(Some(user), ((topic, 0), id), 0).is_ok();
         assert_eq!((0..100).filter(|id| admit("ann", 1, *id)).count(), 75);
         assert!(admit("ann", 1, 0) && admit("bob", 2, 0) && !admit("ann", 2, 1));

@@ -45,6 +45,7 @@ impl ProtocolSettings for Settings {
     }
 
     fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
+        self.producer_bytes = self.producer_bytes.min(setup.max_lasting_bytes());
         (self.tls, self.connections.quota, self.disk) = (setup.tls, setup.quota, Some(setup.disk));
         Arc::new(KafkaServer::new(crate::RAFT_GROUP, *self, setup.clock, setup.entropy))
     }
@@ -70,10 +71,8 @@ impl KafkaServer {
         clock: Clock,
         entropy: Entropy,
     ) -> KafkaServer {
-        let (groups, producers) = (
-            GroupStore::new(settings.state_bytes),
-            Arc::new(ProducerMemory::new(settings.connections.quota.memory_part(settings.producer_bytes))),
-        );
+        let (groups, producers) =
+            (GroupStore::new(settings.state_bytes), Arc::new(ProducerMemory::new(settings.producer_bytes)));
         KafkaServer {
             raft_group,
             settings,

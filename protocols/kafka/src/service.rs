@@ -200,7 +200,10 @@ impl Service {
         replication_factor: Option<usize>,
     ) -> Result<NewPartitions, KafkaError> {
         let placed = self.store.logs.place(existing, count, replication_factor);
-        placed.map_err(|error| KafkaError::new(ErrorCode::InvalidReplicationFactor, error.message))
+        placed.map_err(|error| match error.kind {
+            core_types::ErrorKind::Busy => KafkaError::of_topic_change(error),
+            _ => KafkaError::new(ErrorCode::InvalidReplicationFactor, error.message),
+        })
     }
 
     /// Waits briefly until all partitions of a topic have leaders, so that its creator need not ask for them repeatedly.

@@ -53,7 +53,7 @@ impl ProtocolSettings for Settings {
     }
 
     fn create(mut self: Box<Self>, setup: ProtocolSetup) -> Arc<dyn ProtocolServer> {
-        self.watch_bytes = self.watch_bytes.min(setup.max_watch_bytes());
+        self.watch_bytes = self.watch_bytes.min(setup.max_lasting_bytes());
         (self.tls, self.connections.quota, self.folders) = (setup.tls, setup.quota, Some(setup.folders));
         Arc::new(create(*self, setup.clock, setup.entropy).1)
     }

@@ -50,7 +50,8 @@ impl Partitions {
     /// Begins the moves that the cluster needs. Plans on another thread, because all partitions are visited.
     pub(super) fn plan_moves(&mut self) {
         let Ok(current) = self.context.published.current() else { return };
-        let (cluster, topics) = (current.cluster(), current.topics().clone());
+        let cluster = current.cluster();
+        let topics = current.topics().clone();
         if topics.partitions() == 0
             || !self.moves.timer.take_turn(&[cluster.clone(), topics.clone()], self.ticks)
         {

@@ -180,7 +180,8 @@ fn lead(
     is_staying: bool,
 ) -> Option<MoveAction> {
     assert!(replica.is_leader() && !replica.is_changing());
-    let (cluster, status) = (current.cluster(), replica.status());
+    let cluster = current.cluster();
+    let status = replica.status();
     let wanted = ReplicaSet::placement_of(range.wanted());
     let actual = ObservedGroup::new(&status, cluster.local);
     let live = cluster.live_nodes.keys().copied().chain([cluster.local]).collect();

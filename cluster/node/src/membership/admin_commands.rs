@@ -7,7 +7,9 @@
 use std::time::Duration;
 
 use api::{Action, Keyspace, Permit, RangeStore, Resource};
-use catalog::{CatalogCommand, check_setting, removal_guard::AcceptedLosses, ring_change::RingStep};
+use catalog::{
+    CatalogCommand, CommandProposer, check_setting, removal_guard::AcceptedLosses, ring_change::RingStep,
+};
 use core_types::{Error, GroupId, NodeId};
 use logs::LogsEvent;
 use multi_raft::TICK;
@@ -93,7 +95,10 @@ impl Node {
                 EntrySkipper(self.shared().clone()).skip(group, index, completion);
                 return skipped.await;
             }
-            AdminCommand::Decommission(ids) => decommission(&self.store().catalog.cluster(), &ids)?,
+            AdminCommand::Decommission(ids) => {
+                let current = api::future_of(|done| self.node_core.catalog.await_committed(done)).await?;
+                decommission(current.cluster(), &ids)?
+            }
             AdminCommand::AcceptLostRanges(RangeStore::Sql) => Some(CatalogCommand::AcceptLostRanges),
             AdminCommand::AcceptLostRanges(RangeStore::Objects) => Some(CatalogCommand::AcceptLostObjects),
             AdminCommand::AcceptLoss(name) => {

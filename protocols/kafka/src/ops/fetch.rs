@@ -128,7 +128,7 @@ pub(super) async fn fetch(call: Call, mut request: FetchRequest) -> Response {
 
 /// Returns the limit for the batches of a response, within the free memory and the client's quota.
 pub(super) fn max_response_bytes(call: &Call, wanted: i32) -> usize {
-    let limit = if call.budget.has_room(SCARCE_BYTES) { MAX_BYTES } else { MAX_BYTES_IF_SCARCE };
+    let limit = if call.budget.is_scarce(SCARCE_BYTES) { MAX_BYTES_IF_SCARCE } else { MAX_BYTES };
     let rate = call
         .service
         .quotas

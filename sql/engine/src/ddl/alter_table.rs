@@ -43,6 +43,7 @@ pub(super) fn alter_table(
         Some(_) => return Err(wrong_kind(name, kind).into()),
     };
     let table = change.table(oid)?;
+    change.closed_table = actions.iter().any(super::locks::closes_table).then_some(oid);
     if !matches!(actions, [AlterTableAction::RenameColumn { .. } | AlterTableAction::RenameConstraint { .. }])
     {
         change.executor.require_no_deferred_checks(&table, "ALTER TABLE")?;

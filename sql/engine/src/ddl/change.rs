@@ -73,6 +73,8 @@ pub(super) struct Change<'a, 'e> {
     pub(super) schema: DatabaseSchema,
     /// The mode in which the statement locks the definitions that it changes.
     pub(super) mode: LockMode,
+    /// The table of an `ALTER TABLE` that keeps readers out in PostgreSQL, whatever it changes.
+    pub(super) closed_table: Option<u32>,
     pub(super) last_oid: Option<u32>,
     created_storages: Vec<StorageId>,
 }
@@ -81,7 +83,15 @@ impl<'a, 'e> Change<'a, 'e> {
     pub(super) fn new(executor: &'a mut Executor<'e>, mode: LockMode) -> Self {
         let state = executor.state;
         let schema = DatabaseSchema::clone(&state.schema);
-        Change { executor, state, schema, mode, last_oid: None, created_storages: Vec::new() }
+        Change {
+            executor,
+            state,
+            schema,
+            mode,
+            closed_table: None,
+            last_oid: None,
+            created_storages: Vec::new(),
+        }
     }
 
     /// Returns an OID for a part of the namespace, the table or the type `whole`.

@@ -11,7 +11,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kv::LockMode;
-use sql_syntax::ast::{SchemaStatement, TriggerAction, TriggerStatement};
+use sql_syntax::ast::{
+    AlterTableAction, SchemaStatement, TableConstraint, TableConstraintKind, TriggerAction, TriggerStatement,
+};
 use sql_types::SqlError;
 
 use super::change::Change;
@@ -60,21 +62,36 @@ pub(super) fn lock_changes(change: &mut Change<'_, '_>, changed: &[u32]) -> RunR
     if old.database != change.schema.database {
         change.executor.lock(database_key(&old.database.name), LockMode::Update);
     }
-    if change.mode == LockMode::AccessExclusive {
-        let is_visible = |oid: &&u32| {
-            let after = change.schema.tables.get(oid);
-            old.tables.get(oid).is_some_and(|before| after.is_none_or(|after| readers_notice(before, after)))
-        };
-        is_changed.keys().filter(is_visible).try_for_each(|oid| change.executor.lock_out_readers(*oid))?;
-    }
     for (oid, is_changed) in is_changed {
+        let after = change.schema.tables.get(&oid);
+        let is_noticed = old
+            .tables
+            .get(&oid)
+            .is_some_and(|before| after.is_none_or(|after| readers_notice(before, after)));
+        if change.closed_table == Some(oid) || (is_noticed && change.mode == LockMode::AccessExclusive) {
+            change.executor.lock_out_readers(oid)?;
+        }
         change.executor.lock_definition(oid, is_changed.then_some(change.mode))?;
     }
     claims.into_iter().try_for_each(|key| change.executor.claim(key))
 }
 
+/// Returns whether PostgreSQL keeps the readers of a table out during this action. A reader that passed it could go on to write,
+/// and would then be in a deadlock with the next change of the same transaction.
+pub(super) fn closes_table(action: &AlterTableAction) -> bool {
+    use AlterTableAction::*;
+    !matches!(
+        action,
+        ValidateConstraint(_)
+            | AddConstraint(TableConstraint { kind: TableConstraintKind::ForeignKey(_), .. })
+            | Tune { .. }
+            | SetTriggers { .. }
+            | AttachPartition { .. }
+            | DetachPartition { is_concurrent: true, .. }
+    )
+}
+
 /// Returns whether a query could get another answer from the changed table. PostgreSQL keeps readers out of all such changes.
-/// Others, such as a new constraint, must not wait for readers, because PostgreSQL lets some of them run beside an open query.
 fn readers_notice(before: &Table, after: &Table) -> bool {
     fn columns(table: &Table) -> impl Iterator<Item = impl PartialEq> {
         table

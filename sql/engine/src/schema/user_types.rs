@@ -240,7 +240,7 @@ impl DatabaseSchema {
             (_, Some(TypeKind::Composite(columns))) => (columns, &[][..]),
             _ => return Err(SqlError::undefined_type(sql_type.oid())),
         };
-        Ok(super::live_in_order(columns, order).map(|(_, column)| column))
+        Ok(super::tables::live_in_order(columns, order).map(|(_, column)| column))
     }
 
     /// Returns whether values of a type may have attributes with domains.

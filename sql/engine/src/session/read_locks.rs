@@ -1,4 +1,4 @@
-//! Makes readers wait for `LOCK TABLE … IN ACCESS EXCLUSIVE MODE` and for schema changes that they could notice, and these for readers.
+//! Makes readers wait for `LOCK TABLE … IN ACCESS EXCLUSIVE MODE` and for the schema changes that take this mode in PostgreSQL, and these for readers.
 //!
 //! The lock of a table's readers has a key of its own, so that other schema changes need not wait for long queries.
 //! A query that is alone in its transaction can have no effect that an earlier one could not have. So nobody must wait for it,

@@ -17,9 +17,10 @@ async fn lock_table_waits_for_a_transaction_that_has_read_the_table() {
 }
 
 #[tokio::test]
-async fn a_schema_change_waits_for_readers_only_if_they_could_notice_it() {
+async fn a_schema_change_waits_for_readers_as_in_postgresql() {
     for (change, tag) in [
         ("ALTER TABLE t ADD m int", "ALTER TABLE"),
+        ("ALTER TABLE t ALTER n SET DEFAULT 1", "ALTER TABLE"),
         ("ALTER TABLE t RENAME TO u", "ALTER TABLE"),
         ("ALTER TABLE t ENABLE ROW LEVEL SECURITY", "ALTER TABLE"),
         ("CREATE OR REPLACE VIEW v AS SELECT 1 AS id", "CREATE VIEW"),
@@ -31,7 +32,7 @@ async fn a_schema_change_waits_for_readers_only_if_they_could_notice_it() {
         run(&mut reader, "BEGIN; SELECT FROM v").await;
         run(
             &mut changer,
-            "CREATE INDEX ON t (n); ALTER TABLE t ADD CHECK (n > 0); COMMENT ON TABLE t IS 'a'",
+            "CREATE INDEX ON t (n); ALTER TABLE t ADD FOREIGN KEY (n) REFERENCES t NOT VALID; COMMENT ON TABLE t IS 'a'",
         )
         .await;
         assert_eq!(after_waiting(&mut changer, change, &mut reader, "SELECT FROM v; COMMIT").await, tag);

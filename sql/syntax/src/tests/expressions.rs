@@ -66,7 +66,7 @@ fn operators_bind_as_in_postgresql() {
         ("a is distinct from b = c and d", "(a is distinct from (b = c)) and d"),
         ("a + b at time zone c::text", "a + (b at time zone (c::text))"),
         ("a = any (b) = c", "(a = any (b)) = c"),
-        ("a + b operator(pg_catalog.*) c", "(a + b) * c"),
+        ("a + b operator(public.*) c", "(a + b) * c"),
         ("a = not b and c", "(a = (not b)) and c"),
         ("a[1]::text", "(a[1])::text"),
         ("a<=-+b", "a <= (-(+b))"),

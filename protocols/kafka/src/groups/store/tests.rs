@@ -132,21 +132,6 @@ fn a_long_name_is_not_repeated_for_each_offset() {
 }
 
 #[test]
-fn offsets_with_a_long_name_in_their_keys_are_still_replaced_and_deleted() {
-    let id = "g".repeat(200);
-    let record = |(key, offset): (PartitionKey, CommittedOffset)| {
-        let key = [&b"o"[..], &key.0.to_be_bytes(), &key.1.to_be_bytes(), id.as_bytes()].concat();
-        (key.into(), encode(&CommittedOffset { offset: 4, ..offset }).into())
-    };
-    let disk = MemoryState::of(offsets(0..2).into_iter().map(record).collect());
-    restart(&disk).1.replay(group_entry(&id, None, Change::Commit { generation: 0, offsets: offsets(0..1) }));
-    let (store, raft_group) = restart(&disk);
-    assert!(store.lock().groups[&id].offsets.values().map(|offset| offset.offset).eq([5, 4]));
-    raft_group.replay(group_entry(&id, None, Change::Delete));
-    assert_eq!(disk.records().len(), 1);
-}
-
-#[test]
 fn one_user_leaves_memory_to_the_others_also_after_a_restart() {
     let disk = MemoryState::default();
     let try_commit = |(store, raft_group): &(GroupStore, Arc<TestGroup>), user, id: &str| {

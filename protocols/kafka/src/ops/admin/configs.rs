@@ -97,8 +97,8 @@ pub(super) fn describe_settings(
 
 /// Describes the settings of this node, under the names that they have in Kafka.
 fn describe_node(service: &Service) -> Vec<DescribeConfigsResourceResult> {
-    let (settings, replicas) =
-        (&service.settings, service.place(&[], 1, None).map_or(1, |new| new.replicas[0].len()));
+    let brokers = service.store.catalog.cluster().nodes.iter().filter(|node| node.takes_partitions()).count();
+    let (settings, replicas) = (&service.settings, brokers.clamp(1, api::DEFAULT_REPLICAS));
     let values = [
         ("auto.create.topics.enable", settings.auto_create_topics.to_string()),
         ("broker.id", broker_id(service.local()).to_string()),
