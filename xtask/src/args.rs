@@ -78,7 +78,7 @@ pub(crate) enum Task {
 }
 
 const SIM_HELP: &str = "\
-cargo xtask sim [--seeds N | --hours N | --seed N [--explain] | --table]
+cargo xtask sim [--transactions | --kafka | --sql] [--seeds N | --hours N | --seed N [--explain] | --table]
 cargo xtask sim --servers [--objects | --files | --regions] [--seeds N | --hours N | --seed N]
 cargo xtask sim --commits [--seeds N | --omissions | --without RULE | --lesson]
 

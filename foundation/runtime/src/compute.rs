@@ -48,7 +48,8 @@ thread_local! {
 /// Runs `body` on a compute thread, with the caller's [`ClientScope`], [`RequestMeter`] and async runtime. The caller
 /// limits how many jobs run at the same time. The handle returns an error if `body` panics.
 ///
-/// A simulated process has no such threads. There, `body` runs as a task.
+/// Of the simulated processes, only [stepped ones](crate::simulation::Process::stepped) have such threads. The others
+/// run `body` as a task, because their event loop has no thread that a job could wake.
 pub fn spawn<T: Send + 'static>(body: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
     spawn_boxed(Box::new(body))
 }
@@ -65,7 +66,15 @@ fn spawn_boxed<T: Send + 'static>(body: BoxJob<T>) -> JoinHandle<T> {
     };
     #[cfg(debug_assertions)]
     if let Some(process) = crate::simulation::Process::current() {
-        return process.spawn(async move { job() });
+        if !process.is_stepped() {
+            return process.spawn(async move { job() });
+        }
+        let job: BoxJob<T> = Box::new(move || {
+            IS_COMPUTE_THREAD.set(true);
+            leave_node_runtime();
+            job()
+        });
+        return process.spawn(crate::simulation::compute_thread::run(process.clone(), STACK_BYTES, job));
     }
     POOL.spawn_blocking(job)
 }
@@ -84,6 +93,10 @@ pub fn block_on<T>(future: impl Future<Output = T>) -> T {
         }
     }
     assert!(is_compute_thread(), "only a compute thread may wait");
+    #[cfg(debug_assertions)]
+    if crate::simulation::in_simulated_process() {
+        return crate::simulation::compute_thread::block_on(future);
+    }
     let (waker, mut future) =
         (std::sync::Arc::new(Unpark(std::thread::current())).into(), std::pin::pin!(future));
     loop {

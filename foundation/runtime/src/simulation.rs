@@ -16,9 +16,12 @@
 //! The same seed gives the same run. To ensure this, a simulated process must use no other threads
 //! (`task::spawn_thread` panics), no clock except [`Clock::of_simulation`], and only seeded random numbers. It must
 //! also use `select!` and `watch` from this crate, because tokio's versions draw random numbers.
+//!
+//! A simulator with a scheduler of its own uses [`Process::stepped`] instead of a network.
 
 #![cfg_attr(not(debug_assertions), allow(dead_code, reason = "`net` then opens no simulated sockets"))]
 
+pub(crate) mod compute_thread;
 mod network;
 mod sockets;
 #[cfg(all(test, debug_assertions))]
@@ -31,7 +34,7 @@ use std::{
     collections::BTreeMap,
     future::Future,
     io,
-    net::IpAddr,
+    net::{IpAddr, Ipv4Addr},
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
     path::{Path, PathBuf},
     pin::Pin,
@@ -39,7 +42,10 @@ use std::{
     task::{Context, Poll, Waker},
 };
 
-use tokio::task::{AbortHandle, JoinHandle};
+use tokio::{
+    sync::oneshot,
+    task::{AbortHandle, JoinHandle},
+};
 
 pub use network::Network;
 pub use sockets::{Listener, ReadHalf, Stream, WriteHalf};
@@ -97,6 +103,9 @@ struct State {
     /// Wakers of tasks that were polled while the process was paused.
     held: Vec<Waker>,
     panicked: Option<String>,
+    /// The tasks that the simulator has not taken yet. `None` unless the process is stepped.
+    spawned: Option<Vec<BoxFuture<()>>>,
+    has_thread_waited: bool,
 }
 
 impl Process {
@@ -105,6 +114,28 @@ impl Process {
             panic!("a simulated process needs a build with debug assertions, such as the profile `sim`");
         }
         Process(Arc::new(Inner { network, host, operator_files, state: Mutex::default() }))
+    }
+
+    /// Creates a process without peers, whose tasks the caller [takes](Process::take_spawned) and polls. Its compute
+    /// threads are real, and take turns with the caller. Call this function within [`run`].
+    pub fn stepped() -> Process {
+        let process = Network::new(0).boot(Ipv4Addr::LOCALHOST.into(), OperatorFiles::new());
+        process.lock().spawned = Some(Vec::new());
+        process
+    }
+
+    pub(crate) fn is_stepped(&self) -> bool {
+        self.lock().spawned.is_some()
+    }
+
+    /// Returns the tasks that a stepped process has spawned since the last call. The caller drops them after a kill.
+    pub fn take_spawned(&self) -> Vec<Pin<Box<dyn Future<Output = ()> + Send>>> {
+        self.lock().spawned.as_mut().map(std::mem::take).unwrap_or_default()
+    }
+
+    /// Returns whether a job of a stepped process has waited on its compute thread.
+    pub fn has_thread_waited(&self) -> bool {
+        self.lock().has_thread_waited
     }
 
     /// Returns the simulated process whose task is running, if there is one.
@@ -133,6 +164,7 @@ impl Process {
     }
 
     pub(crate) fn spawn_boxed<T: Send + 'static>(&self, future: BoxFuture<T>) -> JoinHandle<T> {
+        let future = if self.is_stepped() { self.leave_to_simulator(future) } else { future };
         let task = ProcessTask { process: self.clone(), future: Some(future) };
         let task = tokio::spawn(Box::pin(task) as BoxFuture<T>);
         let mut state = self.lock();
@@ -147,6 +179,34 @@ impl Process {
         }
         state.tasks.push(task.abort_handle());
         task
+    }
+
+    /// Adds `future` to the spawned tasks, and returns a future that only waits for its output. A [`JoinHandle`] needs a
+    /// task of tokio. Dropping the returned future ends the task, as an abort must.
+    fn leave_to_simulator<T: Send + 'static>(&self, future: BoxFuture<T>) -> BoxFuture<T> {
+        let (mut sender, receiver) = oneshot::channel();
+        let work = async move {
+            tokio::select! {
+                biased;
+                () = sender.closed() => {}
+                output = future => drop(sender.send(output)),
+            }
+        };
+        let task = ProcessTask { process: self.clone(), future: Some(Box::pin(work) as BoxFuture<()>) };
+
+        // A dead process drops the task instead. Its destructors may spawn again, so they must run without the lock.
+        let mut state = self.lock();
+        if !state.is_dead {
+            state.spawned.as_mut().expect("the process is stepped").push(Box::pin(task));
+        }
+        drop(state);
+
+        Box::pin(async move {
+            match receiver.await {
+                Ok(output) => output,
+                Err(_) => std::future::pending().await,
+            }
+        })
     }
 
     /// Ends the process at once. The host keeps running, and closes the connections of the process. Peers therefore
@@ -168,7 +228,7 @@ impl Process {
         };
         self.0.network.close_host(self.0.host, loses_power);
         tasks.iter().for_each(AbortHandle::abort);
-        drop(held);
+        drop((held, self.take_spawned()));
     }
 
     /// Pauses the process until [`Process::resume`], as SIGSTOP or the suspension of a machine does.

@@ -13,6 +13,7 @@ use crate::{
     activity::Activity,
     advisory::AdvisoryLocks,
     exported_snapshots::ExportedSnapshots,
+    injected_bugs::InjectedSqlBug,
     keys::{DEFINITIONS_END, LOCK_FENCE, STORAGES},
     notifications::Listeners,
     privileges::resource,
@@ -105,6 +106,7 @@ pub struct SqlEngine {
     pub(crate) advisory_locks: Arc<AdvisoryLocks>,
     pub(crate) activity: Arc<Activity>,
     pub(crate) listeners: Arc<Listeners>,
+    pub(crate) injected_bug: Option<InjectedSqlBug>,
     /// `true` if each statement runs again after its first complete run, as after a conflict.
     #[cfg(test)]
     pub(crate) discards_first_runs: bool,
@@ -116,6 +118,17 @@ impl SqlEngine {
     /// Creates an engine. It can open sessions once a Raft group runs its [state machine](Self::state_machine).
     /// It uses `disk` only for temporary files.
     pub fn new(clock: Clock, entropy: Entropy, disk: Disk, settings: Settings) -> SqlEngine {
+        SqlEngine::with_tuned_store(clock, entropy, disk, settings, |_| {})
+    }
+
+    /// Works like [`SqlEngine::new`], and lets `tune_store` change the settings of `kv`.
+    pub(crate) fn with_tuned_store(
+        clock: Clock,
+        entropy: Entropy,
+        disk: Disk,
+        settings: Settings,
+        tune_store: impl FnOnce(&mut kv::Settings),
+    ) -> SqlEngine {
         let splits = Some(kv::SplitSettings {
             range_bytes: settings.range_bytes,
             // A transaction within one range needs no two-phase commit, so small tables stay together.
@@ -123,12 +136,13 @@ impl SqlEngine {
             lowest_split: STORAGES.into(),
             metadata_end: DEFINITIONS_END.into(),
         });
-        let kv_settings = kv::Settings {
+        let mut kv_settings = kv::Settings {
             history_ms: settings.history_ms,
             splits,
             lock_fence: Some(LOCK_FENCE),
             ..kv::Settings::default()
         };
+        tune_store(&mut kv_settings);
         let memory = settings.node_memory.part(settings.query_memory_bytes, GUARANTEED_MEMORY_BYTES);
         let store = KvStore::new(clock.clone(), entropy.clone(), kv_settings);
         SqlEngine {
@@ -150,6 +164,7 @@ impl SqlEngine {
             memory: MemoryShares::new(memory),
             sequences: Arc::default(),
             listeners: Arc::default(),
+            injected_bug: None,
             exported_snapshots: ExportedSnapshots::default(),
             threads: Arc::new(ComputeQueue::new(MAX_THREADS)),
             #[cfg(test)]

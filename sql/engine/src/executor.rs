@@ -103,6 +103,7 @@ use crate::{
     advisory::SessionLocks,
     constraint_modes::ConstraintModes,
     exported_snapshots::{Export, ExportedSnapshots},
+    injected_bugs::InjectedSqlBug,
     interruption::{Interruption, LockName, RunResult, Wait},
     kept_cursors::KeptCursors,
     limits::{Canceller, QueryMemory, Reservation, StackLimit},
@@ -146,6 +147,7 @@ pub(crate) struct Services {
     pub(crate) outbox_bytes: usize,
     /// The user whose share of `threads` the session takes. `None` without a login.
     pub(crate) user: Option<String>,
+    pub(crate) injected_bug: Option<InjectedSqlBug>,
 }
 
 /// Lets a run wait, and returns `false` if a lock is refused. Returns an [`Interruption`]

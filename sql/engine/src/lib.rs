@@ -32,6 +32,7 @@ mod exported_snapshots;
 #[doc(hidden)]
 pub mod fuzzing;
 mod index_entries;
+mod injected_bugs;
 mod interruption;
 mod kept_cursors;
 mod key_operations;
@@ -61,6 +62,7 @@ mod schema_store;
 mod sequences;
 mod session;
 mod session_defaults;
+pub mod simulator_access;
 mod spill;
 mod statement_threads;
 mod statistics;
@@ -78,6 +80,7 @@ mod variables;
 pub use change_records::{ChangedColumn, ChangedRow};
 pub use consistency::CheckedSqlTable;
 pub use engine::{Settings, SqlEngine};
+pub use injected_bugs::InjectedSqlBug;
 pub use key_operations::{
     Encoded, KeyRead, KeySpan, Mutations, PENDING_COMMIT_TIMESTAMP, Partition, RowChange, RowWrite, SpanEnd,
     Splitting, TableMutation,

@@ -251,6 +251,7 @@ impl SqlEngine {
             named_statements: Default::default(),
             change_schema: |executor, change| ddl::run(executor, change).map(|outcome| outcome.tag),
             outbox_bytes: self.outbox_bytes,
+            injected_bug: self.injected_bug,
             user: principal.user_name().map(str::to_owned),
         };
         let state = SessionState {

@@ -55,6 +55,8 @@ pub struct BatchOptions {
     pub has_transactions: bool,
     /// True if the clients of all seeds run Kafka's transactions.
     pub has_brokers: bool,
+    /// True if the clients of all seeds use SQL.
+    pub has_sql: bool,
     /// True if all seeds make restore points, and restore one.
     pub has_restores: bool,
     /// Number of failures after which no more seeds are started.
@@ -74,6 +76,7 @@ impl BatchOptions {
             false => scenario,
         };
         let scenario = if self.has_brokers { scenario.with_brokers() } else { scenario };
+        let scenario = if self.has_sql { scenario.with_sql() } else { scenario };
         if self.has_restores { scenario.with_restores() } else { scenario }
     }
 }

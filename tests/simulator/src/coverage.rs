@@ -84,6 +84,29 @@ probes! {
     KafkaMixedGroup = "a classic member joined a group with the consumer protocol",
     KafkaDeliveredAgain = "a share group delivered a record again",
     KafkaBatchSkipped = "a consumer of Kafka skipped a batch of an aborted transaction",
+    SqlReadCommitted = "SQL committed changes at READ COMMITTED",
+    SqlRepeatableRead = "SQL committed changes at REPEATABLE READ",
+    SqlSerializable = "SQL committed changes at SERIALIZABLE",
+    SqlTransferred = "SQL changed the balance of an account",
+    SqlRolledBack = "SQL rolled a transfer back to a savepoint",
+    SqlRepeated = "a statement of SQL ran again on a newer snapshot",
+    SqlConflict = "a transaction of SQL failed with a conflict",
+    SqlDeadlock = "a transaction of SQL was the victim of a deadlock",
+    SqlJobFinished = "a worker finished a job that it had locked with SKIP LOCKED",
+    SqlChildRefused = "a foreign key refused a child",
+    SqlParentKept = "a foreign key refused the removal of a parent",
+    SqlFunctionDrew = "a function drew a ticket",
+    SqlTriggerDrew = "a trigger drew a ticket",
+    SqlAdvisoryLockUsed = "a function drew a ticket under an advisory lock",
+    SqlLockLost = "two open transactions of SQL had got the same row lock",
+    SqlThreadWaited = "a statement waited on its thread",
+    SqlSpilled = "a statement spilled to a temporary file",
+    SqlIndexBuilt = "an index was built while others committed changes of its table",
+    SqlTableRewritten = "a schema change rewrote the accounts",
+    SqlSplit = "SQL split a range",
+    SqlConnectionBroke = "the connection of a session broke",
+    SqlUnknownTookEffect = "a commit of SQL with unknown outcome took effect",
+    SqlUnknownLeftNoTrace = "a commit of SQL with unknown outcome had no effect",
     PointRestored = "a restore point was restored",
     EncryptedPointRestored = "a restore point of encrypted nodes was restored",
     RestoredWithoutNode = "a restore point that lacks a node was restored",
@@ -117,6 +140,11 @@ impl CoveragePoint {
     /// Returns true if only runs with Kafka's transactions reach this point.
     pub fn is_about_brokers(self) -> bool {
         (CoveragePoint::KafkaCommitted..=CoveragePoint::KafkaBatchSkipped).contains(&self)
+    }
+
+    /// Returns true if only runs with SQL reach this point.
+    pub fn is_about_sql(self) -> bool {
+        (CoveragePoint::SqlReadCommitted..CoveragePoint::PointRestored).contains(&self)
     }
 
     /// Returns true if only runs with restore points reach this point.

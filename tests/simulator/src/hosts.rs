@@ -209,6 +209,7 @@ impl<N: SimulatedNode> Simulation<N> {
                 self.after(TICK_US, Event::Tick { host, life });
                 self.start_tasks(host);
                 self.start_broker(host);
+                self.start_sql(host);
                 self.start_uploads(host);
                 self.schedule_event_loop(host);
                 for other in (0..self.hosts.len()).filter(|other| *other != host) {
@@ -258,6 +259,8 @@ impl<N: SimulatedNode> Simulation<N> {
             self.create_kv_machine(host)
         } else if self.plan.workload.has_brokers() {
             self.create_broker_machine(host)
+        } else if self.plan.workload.has_sql() {
+            self.create_sql_machine(host)
         } else {
             let (id, registers) = (host_state.id, host_state.shared_registers.clone());
             Box::new(RegisterStateMachine::new(id, registers, self.safety_checker.clone()))
@@ -291,6 +294,7 @@ impl<N: SimulatedNode> Simulation<N> {
         self.touch(host);
         self.transactions.on_crash(host);
         self.brokers.on_crash(host);
+        self.sql.on_crash(host);
         let host_state = &mut self.hosts[host];
         host_state.life += 1;
         host_state.receiver = None;

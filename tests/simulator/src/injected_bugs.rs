@@ -10,8 +10,9 @@ use kafka::InjectedKafkaBug;
 use kv::InjectedKvBug;
 use node::InjectedBug;
 use outbox::InjectedOutboxBug;
+use sql::InjectedSqlBug;
 
-use crate::plan::{FaultKind, LimitProfile, MOVING_STORM_US, Scenario, Workload};
+use crate::plan::{FaultKind, LimitProfile, MOVING_STORM_US, Scenario, SqlActivity, SqlScenario, Workload};
 
 macro_rules! bugs {
     ($($name:ident = $text:literal),+ $(,)?) => {
@@ -85,6 +86,10 @@ bugs! {
     MarkerSkipped = "a transaction of Kafka counts as complete although a partition lacks its marker",
     MemberNotFenced = "a consumer group accepts the offsets of a member that it has removed",
     AcknowledgementLost = "a share group confirms an acknowledgement without storing it",
+    HighReferencesMissed = "the removal of a parent misses the new children of transactions whose ids begin with 0xff",
+    LateReadsKept = "a function keeps what it has read before the lock that it waited for was granted",
+    SqlFenceMissing = "two transactions of SQL commit with the same lock of `FOR UPDATE` after a change of the leader",
+    LockedRowsSkipped = "an index build leaves out the rows that others have locked",
     ManifestAfterResume = "a restore point gets the manifest after the WAL has resumed",
     ManifestChangeIgnored = "maintenance goes on during a restore point, and its changes of the manifest are not noticed",
     ResumedAtMark = "a WAL resumes right after its own mark, before the other nodes have reached theirs",
@@ -235,7 +240,8 @@ impl Bug {
             Bug::UnconfirmedTimeProposed => (3, &[ClockJump, AllAtOnce, Isolate]),
             Bug::EpochKept | Bug::MemberNotFenced | Bug::AcknowledgementLost => (1, &[]),
             Bug::MarkerSkipped => (3, &[Isolate, Kill]),
-            Bug::LocksTrusted | Bug::FenceMissing => (3, &[Transfer]),
+            Bug::HighReferencesMissed | Bug::LateReadsKept | Bug::LockedRowsSkipped => (3, &[]),
+            Bug::LocksTrusted | Bug::FenceMissing | Bug::SqlFenceMissing => (3, &[Transfer]),
             Bug::WindowLost => (3, &[Kill, PowerCut]),
             Bug::OutcomeForgotten => (3, &[Isolate, Loss, Transfer]),
             Bug::MarkedAfterTimestamp => (3, &[Reorder, Transfer]),
@@ -297,6 +303,9 @@ impl Bug {
                 _ if self.as_injected_kv_bug().is_some() => busy.with_transactions(),
                 _ => busy.with_outbox(),
             };
+        }
+        if self.is_about_sql() {
+            return Scenario { faults: faults.iter().copied().collect(), ..self.with_sql(random) };
         }
         if self.as_injected_kafka_bug().is_some() {
             let faults = faults.iter().copied().collect();
@@ -382,6 +391,39 @@ impl Bug {
         }
     }
 
+    /// Gives a scenario busy clients of SQL, most of whose transactions can show the bug.
+    fn with_sql(self, scenario: Scenario) -> Scenario {
+        let activity = match self {
+            Bug::HighReferencesMissed => SqlActivity::References,
+            Bug::LockedRowsSkipped => SqlActivity::Items,
+            _ => SqlActivity::Tickets,
+        };
+        let sql = SqlScenario {
+            activities: [vec![activity; 7], vec![SqlActivity::Transfers]].concat(),
+            changes_schema: self == Bug::LockedRowsSkipped,
+            splits: Vec::new(),
+            step_bytes: 1 << 20,
+        };
+
+        Scenario {
+            sql,
+            clients: 6,
+            think_us: 20_000,
+            calm_us: 300_000,
+            delay_us: 1_000,
+            fsync_us: 2_000,
+            support_ms: 400,
+            storm_us: 4_000_000,
+            limits: LimitProfile::Small,
+            ..scenario.with_sql()
+        }
+    }
+
+    /// Returns true if only clients of SQL can notice the bug.
+    pub fn is_about_sql(self) -> bool {
+        self == Bug::SqlFenceMissing || self.as_injected_sql_bug().is_some()
+    }
+
     /// Returns true if only clients of a topic can notice the bug.
     pub fn is_about_topics(self) -> bool {
         (Bug::UnappliedBatchesDropped..=Bug::RetentionByNodeTime).contains(&self)
@@ -459,6 +501,8 @@ impl Bug {
             Bug::EpochKept | Bug::MarkerSkipped | Bug::MemberNotFenced | Bug::AcknowledgementLost => {
                 return None;
             }
+            Bug::HighReferencesMissed | Bug::LateReadsKept => return None,
+            Bug::SqlFenceMissing | Bug::LockedRowsSkipped => return None,
             Bug::DeliveryAssumed | Bug::OverlapDelivered | Bug::UnconfirmedTimeProposed => return None,
             Bug::MarkedAfterTimestamp | Bug::PreparedNotValidated | Bug::ReadsNotLocked => return None,
             Bug::SplitOverPrepared | Bug::MetadataIgnored | Bug::LeadershipTrusted => return None,
@@ -472,6 +516,16 @@ impl Bug {
             Bug::MarkerSkipped => Some(InjectedKafkaBug::SkipMarker),
             Bug::MemberNotFenced => Some(InjectedKafkaBug::SkipFencing),
             Bug::AcknowledgementLost => Some(InjectedKafkaBug::SkipAcknowledgement),
+            _ => None,
+        }
+    }
+
+    /// Returns the bug that the crate `sql` must inject.
+    pub fn as_injected_sql_bug(self) -> Option<InjectedSqlBug> {
+        match self {
+            Bug::HighReferencesMissed => Some(InjectedSqlBug::MissHighReferences),
+            Bug::LateReadsKept => Some(InjectedSqlBug::KeepLateReads),
+            Bug::LockedRowsSkipped => Some(InjectedSqlBug::SkipLockedRows),
             _ => None,
         }
     }

@@ -48,6 +48,7 @@ mod rows;
 mod run;
 mod safety_checker;
 mod simulated_node;
+mod sql_sessions;
 #[cfg(test)]
 mod tests;
 mod topics;
@@ -59,7 +60,7 @@ pub use coverage::{Coverage, CoveragePoint};
 pub use history::{Op, OpAnswer, OpId, OpKind, OpOutcome};
 pub use injected_bugs::{BUGS_WITH_OWN_TEST, Bug};
 pub use linearizability::{RegisterVersion, RegisterVersions, check_linearizable as judge_by_witness};
-pub use plan::{FaultKind, LimitProfile, Scenario, Workload};
+pub use plan::{FaultKind, LimitProfile, Scenario, SqlActivity, SqlScenario, Workload};
 pub use porcupine_checker::check_with_porcupine as judge_without_witness;
 pub use regression_seeds::{REGRESSION_SEEDS, RegressionSeed};
 pub use run::{Options, RunReport, run, silence_panics};

@@ -10,8 +10,8 @@ use simulator::{
 
 const USAGE: &str =
     "usage: simulator [--seeds N | --sample N | --at-least N | --hours N] [--first N] [--nodes N] [--topics | --transactions]
-                 [--restores] [--kafka]
-       simulator --seed N [--explain] [--nodes N] [--transactions] [--restores] [--kafka]
+                 [--restores] [--kafka] [--sql]
+       simulator --seed N [--explain] [--nodes N] [--transactions] [--restores] [--kafka] [--sql]
        simulator --bugs [--directed] [--seeds N] [--bug NAME]
 
 --seeds N    runs N seeds (default: 2000); fails if a seed fails or a coverage point was never reached
@@ -24,6 +24,7 @@ const USAGE: &str =
 --transactions  lets the clients of all seeds run transactions; with --bugs, skips the bugs of others
 --restores   lets all seeds make restore points and restore one; with --directed, skips the bugs of others
 --kafka      lets the clients of all seeds run Kafka's transactions and groups; with --bugs, skips the bugs of others
+--sql        lets the clients of all seeds use SQL; with --bugs, skips the bugs of others
 --seed N     runs one seed twice; --explain prints what happens
 --bugs       injects each bug and prints how many seeds it takes to find it; fails if a bug is not found
 --directed   with --bugs: runs the scenario of each bug instead, and prints how many of the seeds find it
@@ -48,6 +49,7 @@ struct Args {
     only_bug: Option<Bug>,
     has_restores: bool,
     has_brokers: bool,
+    has_sql: bool,
     bugs: bool,
     directed: bool,
 }
@@ -62,6 +64,7 @@ impl Args {
             has_transactions,
             has_restores,
             has_brokers: self.has_brokers,
+            has_sql: self.has_sql,
             failures_max: FAILURES_MAX,
             bug: None,
         }
@@ -71,6 +74,7 @@ impl Args {
 /// Returns the coverage points that runs with these options must reach, but have not.
 fn unreached(totals: &Totals, options: BatchOptions) -> impl Iterator<Item = CoveragePoint> {
     totals.probes.unreached().filter(move |point| match point.is_about_restores() {
+        _ if options.has_sql || point.is_about_sql() => options.has_sql && point.is_about_sql(),
         _ if options.has_brokers || point.is_about_brokers() => {
             options.has_brokers && point.is_about_brokers()
         }
@@ -109,6 +113,7 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         only_bug: None,
         has_restores: false,
         has_brokers: false,
+        has_sql: false,
         bugs: false,
         directed: false,
     };
@@ -132,6 +137,10 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
         }
         if flag == "--kafka" {
             parsed.has_brokers = true;
+            continue;
+        }
+        if flag == "--sql" {
+            parsed.has_sql = true;
             continue;
         }
         if flag == "--bugs" {
@@ -162,7 +171,10 @@ fn parse(args: impl Iterator<Item = String>) -> Option<Args> {
             _ => return None,
         }
     }
-    (!parsed.has_brokers || !(parsed.has_restores || parsed.has_transactions)).then_some(parsed)
+
+    // Only transactions and restore points can be combined.
+    let workloads = [parsed.has_brokers, parsed.has_sql, parsed.has_restores || parsed.has_transactions];
+    (workloads.into_iter().filter(|is_chosen| *is_chosen).count() <= 1).then_some(parsed)
 }
 
 /// Runs one seed twice, and prints the result.
@@ -236,6 +248,7 @@ fn run_batch(args: &Args) -> bool {
 fn directed_bugs(args: &Args) -> bool {
     let mut all_found = true;
     let bugs = Bug::ALL.iter().filter(|bug| !args.only_topics || bug.is_about_topics());
+    let bugs = bugs.filter(|bug| !args.has_sql || bug.is_about_sql());
     let bugs = bugs.filter(|bug| !args.has_restores || bug.is_about_restores());
     let bugs = bugs.filter(|bug| !args.has_brokers || bug.as_injected_kafka_bug().is_some());
     let bugs = bugs.filter(|bug| args.only_bug.is_none_or(|only| only == **bug));
@@ -258,6 +271,7 @@ fn bugs(args: &Args) -> bool {
     println!("| bug | seeds until it is found | reported violation |");
     println!("|---|---:|---|");
     let bugs = Bug::ALL.iter().filter(|bug| !args.has_brokers || bug.as_injected_kafka_bug().is_some());
+    let bugs = bugs.filter(|bug| !args.has_sql || bug.is_about_sql());
     let bugs = bugs.filter(|bug| args.only_bug.is_none_or(|only| only == **bug));
     for bug in bugs.filter(|bug| !args.has_transactions || bug.is_about_transactions()) {
         match find(*bug, args) {
@@ -297,6 +311,7 @@ fn find(bug: Bug, args: &Args) -> std::io::Result<Option<(u64, String)>> {
             has_transactions: bug.is_about_transactions(),
             has_restores: bug.is_about_restores(),
             has_brokers: bug.as_injected_kafka_bug().is_some(),
+            has_sql: bug.is_about_sql(),
             failures_max: 1,
             bug: Some(bug),
             ..args.batch_options()

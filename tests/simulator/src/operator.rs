@@ -122,7 +122,7 @@ impl<N: SimulatedNode> Simulation<N> {
 
     /// Returns a random group under test.
     pub(crate) fn any_group(&self) -> GroupId {
-        let others = self.plan.splits.len() as u64;
+        let others = self.plan.split_count() as u64;
         match if others == 0 { 0 } else { self.between(0, others) } {
             0 => GROUP,
             number => api::RangeStore::Sql.group_of_range(number as u32),

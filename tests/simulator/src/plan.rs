@@ -4,11 +4,15 @@
 //! run would make little progress, and some bugs appear only in the absence of another fault. Most seeds have very low
 //! limits, so that segments fill up, SSTs are written and the WAL is truncated within seconds.
 
+mod sql_scenario;
+
 use std::{collections::BTreeSet, fmt, time::Duration};
 
 use lsm::tree::TreeSettings;
 use node::{AdvertisedAddresses, ManualNode, Settings};
 use runtime::{Entropy, MasterKey};
+
+pub use sql_scenario::{SqlActivity, SqlScenario};
 
 /// Interval at which the owners compare their rows. It is longer than the time within which they must become equal. So
 /// they depend on hints, and on the comparisons that follow sooner: after the start of a node, and ten seconds after a
@@ -149,6 +153,8 @@ pub enum Workload {
     Outbox,
     /// Kafka's transactions on a topic. Only [`Scenario::with_brokers`] chooses them.
     Kafka,
+    /// Sessions of SQL. Only [`Scenario::with_sql`] chooses them.
+    Sql,
 }
 
 impl Workload {
@@ -162,9 +168,9 @@ impl Workload {
         matches!(self, Workload::Rows | Workload::Both)
     }
 
-    /// Returns true if the clients use a topic.
+    /// Returns true if the cluster has a topic. Runs with SQL need only its operator, who also admits nodes and moves ranges.
     pub fn has_topics(self) -> bool {
-        matches!(self, Workload::Topic | Workload::Kafka | Workload::Outbox)
+        matches!(self, Workload::Topic | Workload::Kafka | Workload::Outbox | Workload::Sql)
     }
 
     /// Returns true if the clients run transactions.
@@ -177,9 +183,14 @@ impl Workload {
         self == Workload::Kafka
     }
 
+    /// Returns true if the clients use SQL.
+    pub fn has_sql(self) -> bool {
+        self == Workload::Sql
+    }
+
     /// Returns true if async tasks use a state machine of the product, which replaces the registers.
     pub fn has_tasks(self) -> bool {
-        self.has_transactions() || self.has_brokers()
+        self.has_transactions() || self.has_brokers() || self.has_sql()
     }
 
     /// Returns true if the nodes are registered in the catalog.
@@ -256,6 +267,7 @@ pub struct Scenario {
     pub split_pause_us: u64,
     /// Size beyond which a range splits by itself, if there are `splits`.
     pub range_bytes: u64,
+    pub sql: SqlScenario,
 }
 
 impl Scenario {
@@ -326,6 +338,7 @@ impl Scenario {
             splits: Vec::new(),
             split_pause_us: 3_000_000,
             range_bytes: u64::MAX,
+            sql: SqlScenario::default(),
         };
         if workload == Workload::Registers && of_rows.below(4) == 0 {
             return scenario.with_topic(&of_rows);
@@ -470,6 +483,11 @@ impl Scenario {
         4 * self.registers
     }
 
+    /// Returns the number of splits that the clients ask for.
+    pub(crate) fn split_count(&self) -> usize {
+        self.splits.len() + self.sql.splits.len()
+    }
+
     /// Returns the rules for ranges, if the run has any.
     pub(crate) fn split_settings(&self) -> Option<kv::SplitSettings> {
         let metadata_end = self.splits.first()?.clone().min(b"r\x01".to_vec());
@@ -483,7 +501,7 @@ impl Scenario {
 
     /// Returns true if nodes call each other, which they refuse if their clocks differ by more than 10 s.
     pub(crate) fn needs_close_clocks(&self) -> bool {
-        self.workload.has_rows() || !self.splits.is_empty()
+        self.workload.has_rows() || self.split_count() > 0
     }
 
     /// Returns the addresses with which the nodes register.
@@ -546,6 +564,17 @@ impl Scenario {
             cache_bytes: 4_000,
             ..TreeSettings::default()
         };
+        if self.workload.has_sql() {
+            // The definition of a table must fit into one entry, and so must the checks of a schema change.
+            settings.groups.max_uncommitted_bytes = 32 << 10;
+            settings.log_retained_bytes = 64 << 10;
+            settings.log.segment_bytes = 32 << 10;
+            settings.log.max_record_bytes = 16 << 10;
+            settings.log.queue_bytes = 32 << 10;
+            settings.tree.memtable_bytes = 4_000;
+            settings.tree.file_bytes = 4_000;
+            settings.tree.base_level_bytes = 8_000;
+        }
         settings
     }
 }
@@ -585,6 +614,9 @@ impl fmt::Display for Scenario {
         }
         if self.workload.has_brokers() {
             write!(f, "Kafka's transactions and groups, ")?;
+        }
+        if self.workload.has_sql() {
+            write!(f, "{:?}, {} ms of history, ", self.sql, self.history_ms)?;
         }
         if self.has_leases {
             write!(f, "leases, ")?;

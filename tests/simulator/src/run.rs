@@ -30,6 +30,7 @@ use crate::{
     rows::Rows,
     safety_checker::SafetyChecker,
     simulated_node::{CATALOG, GROUP, SimulatedNode},
+    sql_sessions::SqlSessions,
     topics::TopicClients,
     trace::Trace,
     transactions::{TaskId, TransactionClients},
@@ -113,6 +114,8 @@ pub(crate) enum Event {
     AskTopic { client: usize },
     /// An async task that was woken runs.
     Poll { task: TaskId },
+    /// An async task of SQL that was woken runs.
+    PollSql { task: TaskId },
     /// A broker of Kafka or one of its clients takes a step.
     Broker(BrokerEvent),
     /// The making or the upload of restore points continues.
@@ -177,6 +180,7 @@ pub(crate) struct Simulation<N> {
     pub(crate) topics: TopicClients,
     pub(crate) transactions: TransactionClients,
     pub(crate) brokers: Brokers,
+    pub(crate) sql: SqlSessions,
     pub(crate) points: RestorePoints,
     pub(crate) safety_checker: SafetyChecker,
     pub(crate) trace: Trace,
@@ -195,6 +199,11 @@ pub fn silence_panics() {
         let location =
             panic.location().map(|location| format!(" at {}:{}", short(location.file()), location.line()));
         PANIC_LOCATION.set(location.unwrap_or_default());
+
+        // The thread of a statement passes only the message on to its run.
+        if runtime::compute::is_compute_thread() {
+            eprintln!("a statement has {panic}");
+        }
     }));
 }
 
@@ -263,6 +272,7 @@ impl<N: SimulatedNode> Simulation<N> {
             topics: TopicClients::new(&plan),
             transactions: TransactionClients::new(),
             brokers: Brokers::default(),
+            sql: SqlSessions::default(),
             points: RestorePoints::new(rollback),
             plan,
             bug: options.bug,
@@ -294,12 +304,16 @@ impl<N: SimulatedNode> Simulation<N> {
         if self.phase == Phase::Storm {
             self.begin_storm();
         }
+        // The creation of the tables needs a hundred round trips in a row, which lost messages would delay for too long.
+        if self.plan.workload.has_sql() {
+            self.network_conditions.clear();
+        }
         self.after(PHASE_CHECK_US, Event::Look);
         if self.plan.workload.has_transactions() {
             runtime::simulation::run(self.handle_events_and_timers());
             return self.check_transactions();
         }
-        if self.plan.workload.has_brokers() {
+        if self.plan.workload.has_tasks() {
             return runtime::simulation::run(self.handle_events_and_timers());
         }
         while self.next_event_us().is_some() {
@@ -353,6 +367,7 @@ impl<N: SimulatedNode> Simulation<N> {
             }
             Event::AskTopic { client } => self.ask_topic(client),
             Event::Poll { task } => self.poll_task(task),
+            Event::PollSql { task } => self.poll_sql_task(task),
             Event::Broker(event) => self.handle_broker_event(event),
             Event::Point(event) => self.handle_point_event(event),
             Event::Fault => self.fault(),
@@ -398,7 +413,7 @@ impl<N: SimulatedNode> Simulation<N> {
     fn check_setup(&mut self) {
         let is_done =
             if self.plan.workload.has_topics() { self.set_up_topic() } else { self.set_up_tables() };
-        if is_done {
+        if is_done && (!self.plan.workload.has_sql() || self.sql.has_schema()) {
             self.begin_storm();
         } else if self.now_us > BOUND_US {
             let bound_s = BOUND_US / 1_000_000;
@@ -411,6 +426,9 @@ impl<N: SimulatedNode> Simulation<N> {
     /// Begins the fault phase.
     fn begin_storm(&mut self) {
         self.phase = Phase::Storm;
+        if self.plan.workload.has_sql() {
+            self.network_conditions = NetworkConditions::new(&self.plan);
+        }
         self.storm_ends_us = self.now_us + self.plan.storm_us;
         self.kill_voters();
         for client in 0..self.clients.len() {
@@ -528,6 +546,7 @@ impl<N: SimulatedNode> Simulation<N> {
             Workload::Topic => self.unsettled_topic(),
             Workload::Transactions | Workload::Outbox => self.unsettled_transactions(),
             Workload::Kafka => self.unsettled_brokers(),
+            Workload::Sql => self.unsettled_sql(),
         });
         match unsettled {
             None => self.phase = Phase::Done,
@@ -563,6 +582,7 @@ impl<N: SimulatedNode> Simulation<N> {
         self.correct_clocks();
         self.begin_serving_rows();
         self.transactions.on_quorum_repaired();
+        self.sql.on_quorum_repaired();
         let first_op = self.history.len() as OpId + 1;
         self.phase = Phase::Quorum { since_us: self.now_us, first_op };
     }
@@ -587,6 +607,9 @@ impl<N: SimulatedNode> Simulation<N> {
     fn serves(&self, host: usize, first_op: OpId) -> bool {
         if self.plan.workload.has_transactions() {
             return self.transactions.serves(host);
+        }
+        if self.plan.workload.has_sql() {
+            return self.sql.serves(host);
         }
         if self.plan.workload.has_rows() && !self.serves_rows(host) {
             return false;
@@ -665,6 +688,7 @@ impl<N: SimulatedNode> Simulation<N> {
                 + self.rows.requests()
                 + self.topics.requests()
                 + self.brokers.count()
+                + self.sql.count()
                 + self.transactions.count(),
             probes: self.probes,
             story: self.trace.into_story(),

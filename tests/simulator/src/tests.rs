@@ -66,7 +66,9 @@ const DIRECTED_SEEDS: u64 = 200;
 #[test]
 #[ignore = "cargo xtask test --long bugs"]
 fn every_other_bug_is_found_in_its_own_scenario() {
-    find_in_own_scenarios(|bug| bug.as_injected_kafka_bug().is_none() && !bug.is_about_transactions());
+    find_in_own_scenarios(|bug| {
+        bug.as_injected_kafka_bug().is_none() && !bug.is_about_transactions() && !bug.is_about_sql()
+    });
 }
 
 #[test]
@@ -79,6 +81,12 @@ fn every_bug_of_transactions_is_found_in_its_own_scenario() {
 #[ignore = "cargo xtask test --long bugs"]
 fn every_bug_of_kafka_is_found_in_its_own_scenario() {
     find_in_own_scenarios(|bug| bug.as_injected_kafka_bug().is_some());
+}
+
+#[test]
+#[ignore = "cargo xtask test --long bugs"]
+fn every_bug_of_sql_is_found_in_its_own_scenario() {
+    find_in_own_scenarios(|bug| bug.is_about_sql());
 }
 
 fn find_in_own_scenarios(is_selected: fn(&&Bug) -> bool) {

@@ -13,7 +13,7 @@
 //! Tasks run in the process of their node, so they pause and die with it. Their timers are those of
 //! [`runtime::simulation`], whose time the scheduler keeps equal to its own.
 
-mod checker;
+pub(crate) mod checker;
 mod client;
 mod deciding_group;
 mod machine;
@@ -146,6 +146,7 @@ impl<N: SimulatedNode> Simulation<N> {
                 self.within(WAKE_US, Event::Poll { task });
             }
             self.schedule_broker_tasks();
+            self.schedule_sql_tasks();
         }
     }
 

@@ -16,10 +16,11 @@ pub(crate) const SIMULATORS: [&str; 2] = ["simulator", "simulated-servers"];
 
 /// The command line of each batch, and its numbers of seeds in the three sizes. A long batch continues until it has
 /// reached all of its coverage points. No batch has a time limit, because a busy machine would then test less.
-const BATCHES: [(&str, [u64; 3]); 8] = [
+const BATCHES: [(&str, [u64; 3]); 9] = [
     ("simulator", [4, 4, 125]),
     ("simulator --transactions", [2, 2, 40]),
     ("simulator --kafka", [1, 1, 30]),
+    ("simulator --sql", [1, 2, 30]),
     ("simulator --restores", [2, 2, 60]),
     ("simulated-servers", [1, 1, 10]),
     ("simulated-servers --objects", [0, 1, 16]),

@@ -138,3 +138,34 @@ fn a_writer_waits_if_the_reader_does_not_read() {
         .await;
     });
 }
+
+#[test]
+fn a_job_of_a_stepped_process_runs_only_during_its_polls_and_ends_with_the_process() {
+    run(async {
+        let process = Process::stepped();
+        let (steps, taken) = std::sync::mpsc::channel();
+        let job = move || {
+            for step in 0.. {
+                steps.send(step).unwrap();
+                crate::compute::block_on(crate::task::yield_now());
+            }
+        };
+        let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+
+        // A task of the process spawns the job.
+        process.spawn(async move { drop(crate::compute::spawn(job)) });
+        assert!(process.take_spawned()[0].as_mut().poll(&mut context).is_ready());
+        let mut task = process.take_spawned().pop().unwrap();
+
+        for step in 0..3 {
+            assert!(task.as_mut().poll(&mut context).is_pending());
+            assert_eq!(Vec::from_iter(taken.try_iter()), [step]);
+        }
+        assert!(process.has_thread_waited());
+
+        // The job's stack has the sender.
+        process.kill();
+        drop(task);
+        assert_eq!(taken.try_recv(), Err(std::sync::mpsc::TryRecvError::Disconnected));
+    });
+}

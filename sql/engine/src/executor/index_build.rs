@@ -3,11 +3,13 @@
 //! Each step is a small transaction that locks its rows. A step waits for a lock only if it has no other row, so it
 //! cannot cause a deadlock of clients. While no client is in the way, the steps grow, and lock one interval each (ADR 76).
 
+use core_types::is_injected;
 use kv::{LockInterval, LockMode};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{Executor, ReadCheck, frame::Flow};
 use crate::{
+    injected_bugs::InjectedSqlBug,
     interruption::RunResult,
     keys::{prefix_range, storage_prefix},
     progress::CommandProgress,
@@ -85,6 +87,9 @@ impl Executor<'_> {
         let (mut rows, mut bytes) = (Vec::new(), 0);
         self.visit_rows(table, None, (from.clone(), end), &mut |key, stored| {
             let is_locked = self.attempts.skipped.borrow().contains(&key[..]);
+            if is_locked && is_injected!(self.services.injected_bug, InjectedSqlBug::SkipLockedRows) {
+                return Ok(Flow::Continue);
+            }
             if is_locked || rows.len() == max_rows || bytes >= max_rows * ROW_BYTES {
                 let max_rows =
                     if is_locked { 1 } else { (2 * max_rows).clamp(SMALL_STEP_ROWS, MAX_STEP_ROWS) };

@@ -2,11 +2,12 @@
 //!
 //! PostgreSQL would wait, and then take a new snapshot. So the session checks that these reads are current once it has the locks.
 
+use core_types::is_injected;
 use kv::LockMode;
 use sql_types::SqlResult;
 
 use super::{Effects, Executor, ReadCheck, RecordedReads};
-use crate::variables::Isolation;
+use crate::{injected_bugs::InjectedSqlBug, variables::Isolation};
 
 #[derive(Default)]
 pub(crate) struct LateReads {
@@ -20,7 +21,10 @@ pub(crate) struct LateReads {
 impl Executor<'_> {
     /// Returns whether the reads of a statement that a volatile function begins now are late.
     pub(super) fn follows_new_lock(&self) -> bool {
-        if !self.allows_changes.get() || self.state.variables.isolation() != Isolation::ReadCommitted {
+        if !self.allows_changes.get()
+            || self.state.variables.isolation() != Isolation::ReadCommitted
+            || is_injected!(self.services.injected_bug, InjectedSqlBug::KeepLateReads)
+        {
             return false;
         } else if self.attempts.has_new_lock.get() {
             return true;

@@ -4,6 +4,7 @@
 //! transaction that removes the parent checks these keys. So one of the two sees the other, at every isolation level.
 
 use bytes::Bytes;
+use core_types::is_injected;
 use kv::LockMode;
 use sql_syntax::{Dialect, ast::TriggerEvent};
 use sql_types::{Datum, SqlError, SqlResult, SqlState, count_steps};
@@ -11,6 +12,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState, count_steps};
 use super::{Executor, ROW_STEPS, ReadCheck, deferred::DeferredCause, frame::Flow, modify::rules_of};
 use crate::{
     index_entries::index_prefix,
+    injected_bugs::InjectedSqlBug,
     interruption::RunResult,
     keys::{prefix_range, reference_key, storage_prefix},
     plan::{Layout, TableRules},
@@ -393,7 +395,10 @@ impl Executor<'_> {
     /// Keeps others from adding references to the key of a parent's old row. Returns whether another row has that key now.
     fn watch_removed_key(&self, key: &ForeignKey, parent: &Table, old: &[Datum]) -> RunResult<bool> {
         let removed = parent_key(parent, key, &key.parent_columns, old)?;
-        let (from, to) = prefix_range(reference_key(&removed, &[]));
+        let (from, mut to) = prefix_range(reference_key(&removed, &[]));
+        if is_injected!(self.services.injected_bug, InjectedSqlBug::MissHighReferences) {
+            to = reference_key(&removed, &[u8::MAX]);
+        }
         self.check(ReadCheck::Range(from, to))?;
         Ok(find_parent(&self.state.schema, key, (&key.parent_columns, old), |unique_key| {
             self.read_key(unique_key)

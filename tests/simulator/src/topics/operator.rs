@@ -66,7 +66,7 @@ impl<N: SimulatedNode> Simulation<N> {
         };
         self.probes.sometimes(CoveragePoint::RangeReturned, cluster.ranges.iter().any(has_returned));
         self.probes
-            .sometimes(CoveragePoint::RangeSplitBySize, cluster.ranges.len() > self.plan.splits.len() + 1);
+            .sometimes(CoveragePoint::RangeSplitBySize, cluster.ranges.len() > self.plan.split_count() + 1);
         if let Some((id, replaces)) = self.next_admission(&cluster) {
             self.trace.note(self.now_us, "admit", &[id.0], || format!("the operator adds node {id}"));
             self.hosts[host].node.iter().for_each(|node| node.admit(id, replaces));

@@ -10,49 +10,49 @@
 use std::collections::BTreeMap;
 
 /// Position of a transaction in the history. The first transaction stands for the empty initial state.
-pub(super) type TransactionNumber = usize;
+pub(crate) type TransactionNumber = usize;
 
 /// A version of a row. The amount 0 stands for a deleted row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct RowVersion {
-    pub(super) writer: TransactionNumber,
-    pub(super) amount: i64,
+pub(crate) struct RowVersion {
+    pub(crate) writer: TransactionNumber,
+    pub(crate) amount: i64,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Read {
-    pub(super) row: u8,
-    pub(super) version: RowVersion,
+pub(crate) struct Read {
+    pub(crate) row: u8,
+    pub(crate) version: RowVersion,
     /// True if the reader demands only that the row is not deleted.
-    pub(super) allows_updates: bool,
+    pub(crate) allows_updates: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Write {
+pub(crate) struct Write {
     /// Writer of the replaced version.
-    pub(super) replaces: TransactionNumber,
-    pub(super) amount: i64,
+    pub(crate) replaces: TransactionNumber,
+    pub(crate) amount: i64,
 }
 
 /// A record in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct DeliveredRecord {
-    pub(super) writer: TransactionNumber,
+pub(crate) struct DeliveredRecord {
+    pub(crate) writer: TransactionNumber,
     /// Position in the writer's [`Accesses::records`].
-    pub(super) sequence: usize,
+    pub(crate) sequence: usize,
 }
 
 /// The reads and writes of the finished statements of a transaction. Reads of its own writes are left out.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Accesses {
-    pub(super) reads: Vec<Read>,
-    pub(super) writes: BTreeMap<u8, Write>,
+pub(crate) struct Accesses {
+    pub(crate) reads: Vec<Read>,
+    pub(crate) writes: BTreeMap<u8, Write>,
     /// The partition of each record that the transaction has added.
-    pub(super) records: Vec<usize>,
+    pub(crate) records: Vec<usize>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(crate) enum Outcome {
     /// The client has not asked for a commit, or was told that the commit has failed.
     #[default]
     Aborted,
@@ -61,16 +61,16 @@ pub(super) enum Outcome {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Transaction {
-    pub(super) accesses: Accesses,
-    pub(super) outcome: Outcome,
+pub(crate) struct Transaction {
+    pub(crate) accesses: Accesses,
+    pub(crate) outcome: Outcome,
     /// Number of transactions that had begun when this one ended with a known outcome.
-    pub(super) ended_before: Option<TransactionNumber>,
+    pub(crate) ended_before: Option<TransactionNumber>,
 }
 
 /// Checks a history whose transactions are in the order of their beginning, and whose last ones have read all rows.
 /// Returns for each transaction whether it took effect. The others count as transactions that only read.
-pub(super) fn check(
+pub(crate) fn check(
     history: &[Transaction],
     partitions: &[Vec<DeliveredRecord>],
 ) -> Result<Vec<bool>, String> {
