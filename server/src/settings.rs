@@ -215,10 +215,11 @@ impl Settings {
         }
     }
 
-    /// Takes the memory of the system as the total, unless the user has set one.
+    /// Takes the memory of the system as the total, unless the user has set one, and tells the allocator its part.
     pub(crate) fn fit_into_system(&mut self, is_in_memory: bool) {
         let MemoryTotal(total_bytes) = *self.memory_total.get_or_insert_with(MemoryTotal::of_system);
         self.is_in_memory = is_in_memory;
+        runtime::limit_unused_memory(total_bytes.max(MIN_TOTAL_BYTES) / 16);
         if total_bytes < MIN_TOTAL_BYTES {
             tracing::warn!(
                 "this node has {} MiB of memory, but many busy clients need {} MiB",

@@ -5,6 +5,7 @@
 use std::{
     alloc::{GlobalAlloc, Layout},
     ffi::{c_int, c_long},
+    sync::atomic::{AtomicUsize, Ordering::Relaxed},
 };
 
 use mimalloc::MiMalloc;
@@ -37,14 +38,39 @@ unsafe impl GlobalAlloc for Allocator {
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         count(-layout.size().cast_signed());
-        unsafe { MiMalloc.dealloc(pointer, layout) }
+        unsafe { MiMalloc.dealloc(pointer, layout) };
+        note_freed(layout.size());
     }
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
         count(new_size.cast_signed() - layout.size().cast_signed());
         #[cfg(debug_assertions)]
         allocation_counts::add(new_size.saturating_sub(layout.size()));
-        unsafe { MiMalloc.realloc(pointer, layout, new_size) }
+        let moved = unsafe { MiMalloc.realloc(pointer, layout, new_size) };
+        if moved != pointer {
+            note_freed(layout.size());
+        }
+        moved
+    }
+}
+
+/// Size from which a freed block counts for [`limit_unused_memory`]. Smaller ones are soon used again.
+const LARGE_BYTES: usize = 256 << 10;
+static FREED_BYTES: AtomicUsize = AtomicUsize::new(0);
+static MAX_FREED_BYTES: AtomicUsize = AtomicUsize::new(usize::MAX);
+
+/// Lets the allocator return its unused memory whenever large blocks of this total size were freed.
+///
+/// A delay alone is no limit: within it, results that grow and fail can leave gigabytes behind.
+pub fn limit_unused_memory(bytes: usize) {
+    assert!(bytes >= LARGE_BYTES);
+    MAX_FREED_BYTES.store(bytes, Relaxed);
+}
+
+#[inline]
+fn note_freed(bytes: usize) {
+    if bytes >= LARGE_BYTES && FREED_BYTES.fetch_add(bytes, Relaxed) >= MAX_FREED_BYTES.load(Relaxed) {
+        return_unused_memory();
     }
 }
 
@@ -65,7 +91,9 @@ pub fn configure_allocator() {
 
 /// Returns unused memory to the operating system. The allocator does so by itself only while it is in use.
 #[allow(unsafe_code, reason = "mimalloc has no safe interface for this")]
+#[cold]
 pub fn return_unused_memory() {
+    FREED_BYTES.store(0, Relaxed);
     // SAFETY: Any thread may call this function at any time.
     unsafe { libmimalloc_sys::mi_collect(true) };
 }

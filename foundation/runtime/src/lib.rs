@@ -44,7 +44,7 @@ pub mod watch {
     pub use tokio::sync::watch::{Receiver, Sender, channel};
 }
 
-pub use allocator::{Allocator, configure_allocator, return_unused_memory};
+pub use allocator::{Allocator, configure_allocator, limit_unused_memory, return_unused_memory};
 pub use buffer_pool::{BufferPool, PooledBuffer};
 pub use clock::{CLOCK_DIFFERENCE_MAX_US, CLOCK_TOLERANCE_US, Clock, ConfirmedTime, ExpiryTime, TimeSource};
 pub use disk::{

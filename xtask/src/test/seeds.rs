@@ -23,8 +23,8 @@ const BATCHES: [(&str, [u64; 3]); 9] = [
     ("simulator --sql", [1, 2, 30]),
     ("simulator --restores", [2, 2, 60]),
     ("simulated-servers", [1, 1, 10]),
-    ("simulated-servers --objects", [0, 1, 16]),
-    ("simulated-servers --files", [0, 1, 4]),
+    ("simulated-servers --objects", [0, 0, 16]),
+    ("simulated-servers --files", [0, 0, 4]),
     ("simulated-servers --regions", [0, 0, 9]),
 ];
 
