@@ -185,6 +185,9 @@ pub(super) fn apply_actions(
                 }
             }
             AlterTableAction::DropConstraint { name, if_exists, cascade } => {
+                if let Some(key) = change.table(oid)?.foreign_keys.iter().find(|key| key.name == *name) {
+                    change.executor.require_no_deferred_checks(&*change.table(key.parent)?, "ALTER TABLE")?;
+                }
                 match constraint(&*change.table(oid)?, name) {
                     Ok(object) => drop_objects(change, &[object], *cascade)?,
                     Err(error) => change.skip_or_fail(*if_exists, error)?,

@@ -117,7 +117,11 @@ fn a_node_stays_within_its_total_memory_while_all_protocols_are_busy() {
     probes.write_megabytes(20);
 
     let attack = |protocol: &String| {
-        Program::start(&node, "several_protocols/run_costly.py", &[protocol, "granted", PASSWORD, "granted"])
+        Program::start(
+            &node,
+            "several_protocols/run_costly.py",
+            &[protocol, "granted", PASSWORD, "granted", "crowded"],
+        )
     };
     for mut program in Vec::from_iter(selected_protocols().iter().map(attack)) {
         program.expect("done", Duration::from_secs(900));
@@ -125,6 +129,10 @@ fn a_node_stays_within_its_total_memory_while_all_protocols_are_busy() {
 
     println!("at most {} MiB", node.peak_resident_bytes() >> 20);
     assert!(node.peak_resident_bytes() < TOTAL_BYTES);
+    assert!(
+        http::get(node.http(), "/metrics").unwrap().1.contains(r#"kind="overloaded""#),
+        "nothing was refused"
+    );
     probes.write_megabytes(1);
     probes.check();
 }
