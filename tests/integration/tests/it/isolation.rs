@@ -129,10 +129,11 @@ fn a_node_stays_within_its_total_memory_while_all_protocols_are_busy() {
 
     println!("at most {} MiB", node.peak_resident_bytes() >> 20);
     assert!(node.peak_resident_bytes() < TOTAL_BYTES);
-    assert!(
-        http::get(node.http(), "/metrics").unwrap().1.contains(r#"kind="overloaded""#),
-        "nothing was refused"
-    );
+    let login =
+        format!("Bearer {}", std::fs::read_to_string(node.data().join("operator-token")).unwrap().trim());
+    let metrics = http::request(node.http(), "GET", "/metrics", &[("authorization", &login)]).unwrap().1;
+    let counts_refusals = |line: &str| line.contains(r#"kind="overloaded""#) && !line.ends_with(" 0");
+    assert!(metrics.lines().any(counts_refusals), "nothing was refused");
     probes.write_megabytes(1);
     probes.check();
 }
