@@ -18,7 +18,7 @@ const MIN_CLIENT_BYTES: usize = 64 << 20;
 pub(crate) struct MemoryTotal(pub(crate) usize);
 
 impl MemoryTotal {
-    /// The total of a process that is no node of its own, or whose system reports no limit.
+    /// Sets no limit. Offline commands and simulations use it, as does a node whose system reports none.
     pub(crate) const UNLIMITED: MemoryTotal = MemoryTotal(usize::MAX);
 
     /// Returns the memory of this process's cgroup or machine.

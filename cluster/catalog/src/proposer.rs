@@ -1,4 +1,4 @@
-//! The way from other crates to the catalog's Raft group.
+//! Defines the trait through which other crates call the catalog's Raft group.
 
 use api::Completion;
 

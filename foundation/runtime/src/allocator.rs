@@ -61,7 +61,7 @@ static MAX_FREED_BYTES: AtomicUsize = AtomicUsize::new(usize::MAX);
 
 /// Lets the allocator return its unused memory whenever large blocks of this total size were freed.
 ///
-/// A delay alone is no limit: within it, results that grow and fail can leave gigabytes behind.
+/// The purge delay alone does not bound that memory: growing buffers can free hundreds of MiB within it.
 pub fn limit_unused_memory(bytes: usize) {
     assert!(bytes >= LARGE_BYTES);
     MAX_FREED_BYTES.store(bytes, Relaxed);

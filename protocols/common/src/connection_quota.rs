@@ -26,7 +26,7 @@ use crate::{
     deadline::{Deadline, after},
 };
 
-/// Memory that each part of the clients' memory gets even while the others have taken all, in bytes.
+/// Number of bytes that each child pool may reserve even if other pools have filled their parent.
 const GUARANTEED_BYTES: usize = 4 << 20;
 
 /// Limits the number of connections that several listeners have together, and the memory of their clients. Clones share the limits.

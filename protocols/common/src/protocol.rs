@@ -88,7 +88,7 @@ pub struct ProtocolSetup {
 }
 
 impl ProtocolSetup {
-    /// Returns the most memory for what one protocol keeps between requests, such as watches. The load of others must not refuse that.
+    /// Returns the memory limit for state that outlasts a request, such as watches. It is fixed, so other protocols cannot use it up.
     pub fn max_lasting_bytes(&self) -> usize {
         self.quota.memory().limit() / 8
     }

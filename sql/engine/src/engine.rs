@@ -36,7 +36,7 @@ const MAX_PARKED_THREADS: usize = 64;
 
 /// One step of a statement, such as a sort, spills beyond this part of the memory of all statements.
 const STEPS_PER_MEMORY: usize = 8;
-/// Memory that statements get even while other protocols have taken all, in bytes.
+/// Number of bytes that statements may reserve even if other protocols have filled the shared pool.
 const GUARANTEED_MEMORY_BYTES: usize = 16 << 20;
 
 /// Number of databases whose schema a node keeps in memory while no session uses it.

@@ -114,7 +114,7 @@ pub(crate) enum Event {
     AskTopic { client: usize },
     /// An async task that was woken runs.
     Poll { task: TaskId },
-    /// An async task of SQL that was woken runs.
+    /// Polls an async task of the SQL engine after its wake-up.
     PollSql { task: TaskId },
     /// A broker of Kafka or one of its clients takes a step.
     Broker(BrokerEvent),

@@ -67,7 +67,7 @@ struct SqlProcess {
     audit: Option<Audit>,
 }
 
-/// The engines of all hosts, and their clients.
+/// Holds the SQL engine and the SQL clients of each simulated host.
 #[derive(Default)]
 pub(crate) struct SqlSessions {
     tasks: Tasks,

@@ -25,7 +25,7 @@ pub enum SqlActivity {
     Splits,
 }
 
-/// The part of a scenario that only runs with SQL use.
+/// Configures the SQL clients of a scenario. Runs without SQL ignore it.
 #[derive(Clone, Debug, Default)]
 pub struct SqlScenario {
     /// The activities among which the usual clients choose. One that is listed twice runs twice as often.

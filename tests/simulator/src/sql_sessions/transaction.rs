@@ -86,7 +86,7 @@ impl<'a> SqlTransaction<'a> {
         SqlTransaction { client, connection, level, number }
     }
 
-    /// Returns the value by which rows name this transaction.
+    /// Returns the transaction id that rows store as their writer.
     pub(super) fn writer(&self) -> i64 {
         self.number as i64
     }
@@ -157,7 +157,7 @@ impl<'a> SqlTransaction<'a> {
         self.client.journal.lock().commit_requests.push(self.number);
     }
 
-    /// Records the answer to a commit. Each error but one promises that the transaction has no effect.
+    /// Records the answer to a commit. An error means an abort, unless it reports an unknown outcome.
     fn record_answer(&self, error: Option<&SqlError>, has_changes: bool) {
         match error {
             Some(error) if error.code == SqlState::TRANSACTION_RESOLUTION_UNKNOWN => return,
