@@ -230,7 +230,7 @@ impl Settings {
             > (total_bytes / 4).max(node::Settings::default().memory_budget_bytes)
         {
             tracing::warn!(
-                "memory.budget_bytes is lowered to a quarter of this node's {} MiB (memory.total_bytes)",
+                "memory.budget_bytes is lowered to fit into this node's {} MiB (memory.total_bytes)",
                 total_bytes >> 20
             );
         }

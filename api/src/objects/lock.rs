@@ -1,5 +1,6 @@
 //! Describes object lock, which keeps versions from being removed. Source: Amazon's "Locking objects with Object Lock".
 
+use runtime::ExpiryTime;
 use serde::{Deserialize, Serialize};
 
 /// Says whether a retention can be shortened.
@@ -35,19 +36,19 @@ impl VersionLock {
         *self == VersionLock::default()
     }
 
-    /// Returns whether the version may be removed at the time `now_us`.
-    pub fn allows_removal(&self, now_us: u64, bypasses_governance: bool) -> bool {
-        self.legal_hold != Some(true) && self.allows_retention(None, now_us, bypasses_governance)
+    /// Returns whether the version may be removed at the time `now`.
+    pub fn allows_removal(&self, now: ExpiryTime, bypasses_governance: bool) -> bool {
+        self.legal_hold != Some(true) && self.allows_retention(None, now, bypasses_governance)
     }
 
     /// Returns whether `new` may replace the retention. A retention in force may only grow, and keeps its mode.
     pub fn allows_retention(
         &self,
         new: Option<VersionRetention>,
-        now_us: u64,
+        now: ExpiryTime,
         bypasses_governance: bool,
     ) -> bool {
-        let Some(old) = self.retention.filter(|old| old.until_us > now_us) else { return true };
+        let Some(old) = self.retention.filter(|old| old.until_us > now.micros()) else { return true };
         (bypasses_governance && old.mode == RetentionMode::Governance)
             || new.is_some_and(|new| new.mode == old.mode && new.until_us >= old.until_us)
     }

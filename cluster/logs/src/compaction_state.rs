@@ -10,6 +10,7 @@
 
 use api::CompactionPolicy;
 use core_types::{DecodeError, Decoder, Encoder};
+use runtime::ExpiryTime;
 
 use crate::run::Run;
 
@@ -102,9 +103,9 @@ pub(crate) fn due_end<'a>(
     dirty: impl Iterator<Item = &'a Run>,
     clean_bytes: u64,
     policy: &CompactionPolicy,
-    now_ms: u64,
+    now: ExpiryTime,
 ) -> Option<i64> {
-    let age_ms = |run: &Run| now_ms.saturating_sub(run.appended_ms);
+    let age_ms = |run: &Run| now.millis().saturating_sub(run.appended_ms);
     let mut old = dirty.take_while(|run| age_ms(run) >= policy.min_lag_ms).peekable();
     let oldest_ms = age_ms(old.peek()?);
     let (bytes, end) = old.fold((0, 0), |(bytes, _), run| (bytes + run.bytes as u64, run.end_offset));
@@ -148,7 +149,14 @@ mod tests {
             min_dirty_ms: 1000,
             tombstone_ms: 0,
         };
-        let due = |count, clean_bytes, now_ms| due_end(runs[..count].iter(), clean_bytes, &policy, now_ms);
+        let due = |count, clean_bytes, now_ms: u64| {
+            due_end(
+                runs[..count].iter(),
+                clean_bytes,
+                &policy,
+                runtime::Clock::simulated(1000 * now_ms).expiry(),
+            )
+        };
         assert_eq!([due(3, 0, 249), due(3, 20, 250), due(3, 21, 250)], [None, Some(2), None]);
         assert_eq!([due(1, 0, 1099), due(1, 0, 1100)], [None, Some(1)]);
         assert_eq!([due(1, 99, 5099), due(1, 99, 5100)], [None, Some(1)]);

@@ -231,7 +231,7 @@ impl PartitionLog {
         let dirty = self.runs.range(self.runs.partition_point(|run| run.end_offset <= clean_end)..);
         let clean_bytes = self.bytes - dirty.clone().map(|run| run.bytes as u64).sum::<u64>();
         let stable = dirty.take_while(|run| run.first_offset < stable_end);
-        Some(compaction_state::due_end(stable, clean_bytes, policy, now.millis())?.min(stable_end))
+        Some(compaction_state::due_end(stable, clean_bytes, policy, now)?.min(stable_end))
     }
 
     pub(crate) fn needs_compaction(&self) -> bool {

@@ -37,8 +37,7 @@ impl CatalogHandle {
     /// Repeats a barrier until it succeeds, after which this node has the [current catalog](catalog::PublishedCatalog::current).
     pub(crate) fn confirm(self: Arc<Self>) {
         self.clone().await_committed(on_completion(move |confirmed| match confirmed {
-            // The event loop has replicas to open.
-            Ok(_) => self.context.post(Event::CatalogConfirmed(Some(Vec::new()))),
+            Ok(_) => self.context.post(Event::CatalogCurrent),
             // The catalog has no leader, or this node cannot reach it.
             Err(_) => self.context.rpc.clone().after(CONFIRMATION_PAUSE, Box::new(move || self.confirm())),
         }));

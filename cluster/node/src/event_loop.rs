@@ -117,8 +117,10 @@ pub(crate) enum Event {
     TransferLeadership { group: GroupId, to: NodeId, completion: Completion<()> },
     /// A step of skipping an entry, for the replica of a state machine or of a partition.
     Skip { step: SkipStep, entry: EntryId, completion: Completion<Option<EntryId>> },
+    /// The catalog has become current after the start, so the replicas that it names can be opened.
+    CatalogCurrent,
     /// The catalog has all commands from before these replicas of ranges began to lead these terms. `None` after a failure.
-    CatalogConfirmed(Option<Vec<(GroupId, u64)>>),
+    TermsConfirmed(Option<Vec<(GroupId, u64)>>),
     /// A request for the status of the Raft groups and of the other nodes.
     GetStatus { completion: Completion<NodeStatus> },
 }
@@ -495,8 +497,12 @@ impl EventLoop {
                 }
                 Some(entry.group)
             }
-            Event::CatalogConfirmed(terms) => {
-                self.on_catalog_confirmed(terms);
+            Event::CatalogCurrent => {
+                self.follow_ranges();
+                None
+            }
+            Event::TermsConfirmed(terms) => {
+                self.on_terms_confirmed(terms);
                 None
             }
             Event::GetStatus { completion } => {

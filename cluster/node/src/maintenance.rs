@@ -196,7 +196,8 @@ impl MaintenanceWorker {
 
     /// Returns the GC horizon of a table's tree. Clients may choose the timestamps of their writes. So a write may
     /// arrive that is older than a deletion, and it would become visible if the tombstone were already purged. As in
-    /// Cassandra, tombstones are therefore kept for `gc_grace_seconds`. While this time is unknown, nothing is purged.
+    /// Cassandra, tombstones are therefore kept for `gc_grace_seconds`. Nothing is purged until the catalog is current, because
+    /// an old one may have a shorter time, or fewer owners.
     /// Also returns `None` for the tree of a state machine. The LSM store needs no horizon there, because only the
     /// order of writes decides which value is valid.
     ///
@@ -205,6 +206,7 @@ impl MaintenanceWorker {
     /// matter there. The entries of an index need no floor, because queries check them.
     pub(crate) fn horizon(&self, tree: TreeId) -> Option<GcHorizon> {
         let table = TableStore::table_of(tree)?;
+        self.context.published.require_current().ok()?;
         let now_micros = self.clock.expiry().micros();
         let now_seconds = u32::try_from(now_micros / 1_000_000).unwrap_or(u32::MAX);
         let data_table = data_table(table);

@@ -34,7 +34,9 @@ impl HybridClock {
     /// Returns `None` if that would follow a wall clock that is not confirmed. Such a clock may be far ahead, and the other nodes
     /// would then reject this one even after the correction.
     pub fn next(&self) -> Option<Hlc> {
-        let (is_confirmed, wall_micros) = (self.clock.confirmed().is_some(), self.clock.wall_micros());
+        let confirmed = self.clock.confirmed();
+        let wall_micros = confirmed.map_or_else(|| self.clock.wall_micros(), |time| time.micros());
+        let is_confirmed = confirmed.is_some();
         let after = |latest| (is_confirmed || latest >= wall_micros).then(|| Hlc(latest).next(wall_micros).0);
         self.latest.fetch_update(Relaxed, Relaxed, after).ok().and_then(after).map(Hlc)
     }

@@ -54,11 +54,17 @@ pub(super) struct Install {
 impl Partitions {
     /// Applies the changes of the topics. Returns false while the catalog is not current.
     pub(super) fn follow_catalog(&mut self) -> bool {
-        if let Some(opening) = &mut self.opening {
-            opening.is_needed |= self.context.published.topics().partitions() > 0;
-            if !opening.is_needed {
-                self.waiters.drain(..).for_each(|waiter| waiter.complete(Ok(())));
-                return false;
+        let last_known = self.context.published.topics();
+        match &mut self.opening {
+            // Each pass of the event loop comes here.
+            None if Arc::ptr_eq(&last_known, &self.topics) => return true,
+            None => {}
+            Some(opening) => {
+                opening.is_needed |= last_known.partitions() > 0;
+                if !opening.is_needed {
+                    self.waiters.drain(..).for_each(|waiter| waiter.complete(Ok(())));
+                    return false;
+                }
             }
         }
         let Ok(current) = self.context.published.current() else { return false };

@@ -92,7 +92,7 @@ impl EventLoop {
             reports.extend(report.map(|action| step_of(range, position, action)));
         }
         if !unconfirmed.is_empty() {
-            self.confirm_catalog(unconfirmed);
+            self.confirm_terms(unconfirmed);
         }
         if is_round && !reports.is_empty() {
             self.ranges.catalog.propose_command(&CatalogCommand::MoveReplicas(reports), on_completion(drop));

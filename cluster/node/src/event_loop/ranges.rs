@@ -86,18 +86,18 @@ impl EventLoop {
     }
 
     /// Passes a barrier of the catalog for the replicas that have begun to lead these terms.
-    pub(super) fn confirm_catalog(&mut self, terms: Vec<(GroupId, u64)>) {
+    pub(super) fn confirm_terms(&mut self, terms: Vec<(GroupId, u64)>) {
         if !mem::replace(&mut self.ranges.is_confirming, true) {
             let context = self.context.clone();
             let post = move |result: Result<CurrentCatalog, Error>| {
-                context.post(Event::CatalogConfirmed(result.ok().map(|_| terms)))
+                context.post(Event::TermsConfirmed(result.ok().map(|_| terms)))
             };
             self.ranges.catalog.await_committed(on_completion(post));
         }
     }
 
     /// Opens and removes replicas after a barrier of the catalog. After a failure, the next tick asks again.
-    pub(super) fn on_catalog_confirmed(&mut self, terms: Option<Vec<(GroupId, u64)>>) {
+    pub(super) fn on_terms_confirmed(&mut self, terms: Option<Vec<(GroupId, u64)>>) {
         self.ranges.is_confirming = false;
         let Some(terms) = terms else { return };
         self.ranges.confirmed_terms.extend(terms);

@@ -15,7 +15,7 @@ use logs::LogsEvent;
 use multi_raft::TICK;
 
 use crate::{
-    Node, NodeStatus,
+    Node,
     entry_skipping::EntrySkipper,
     event_loop::{Event, resignation::choose_successor},
     membership::{
@@ -97,7 +97,7 @@ impl Node {
             }
             AdminCommand::Decommission(ids) => {
                 let current = api::future_of(|done| self.node_core.catalog.await_committed(done)).await?;
-                decommission(current.cluster(), &ids)?
+                decommission(&current, &ids)?
             }
             AdminCommand::AcceptLostRanges(RangeStore::Sql) => Some(CatalogCommand::AcceptLostRanges),
             AdminCommand::AcceptLostRanges(RangeStore::Objects) => Some(CatalogCommand::AcceptLostObjects),
@@ -117,12 +117,12 @@ impl Node {
                 })
             }
             AdminCommand::Forget { node: id, .. } => {
-                let catalog = &self.store().catalog;
+                let current = api::future_of(|done| self.node_core.catalog.await_committed(done)).await?;
                 let status = self.status().await?;
-                let decide = |status: &NodeStatus| forget(&catalog.cluster(), &catalog.schema(), status, id);
-                match decide(&status)? {
-                    Some(_) if is_alive(&catalog.cluster(), &status, id) => {
-                        decide(&confirmed_status(self.shared()).await?)?
+                match forget(&current, &status, id)? {
+                    Some(_) if is_alive(current.cluster(), &status, id) => {
+                        let status = confirmed_status(self.shared()).await?;
+                        forget(&self.shared().published.current()?, &status, id)?
                     }
                     command => command,
                 }

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use api::{Cluster, Completion, MembershipChange, Schema, on_completion};
-use catalog::{CatalogCommand, CommandProposer, removal_guard::AcceptedLosses};
+use api::{Cluster, Completion, MembershipChange, on_completion};
+use catalog::{CatalogCommand, CommandProposer, CurrentCatalog, removal_guard::AcceptedLosses};
 use core_types::Error;
 
 use crate::{
@@ -21,11 +21,9 @@ pub(crate) fn execute(
     completion: Completion<Arc<Cluster>>,
 ) {
     let context = reporter.context.clone();
-    let own = context.clone();
+    let (own, barrier) = (context.clone(), catalog.clone());
     let decide = move |status: Result<NodeStatus, Error>| {
-        let cluster = own.published.cluster();
-        let schema = own.published.schema();
-        let command = status.and_then(|status| next_command(&cluster, &schema, &status, change));
+        let command = status.and_then(|status| next_command(&own.published.current()?, &status, change));
         let applied = on_completion(move |result: Result<u64, Error>| {
             completion.complete(result.map(|_| own.published.cluster()));
         });
@@ -37,13 +35,15 @@ pub(crate) fn execute(
             Err(error) => applied.complete(Err(error)),
         }
     };
-    context.post(Event::GetStatus { completion: on_completion(decide) });
+    barrier.await_committed(on_completion(move |confirmed| match confirmed {
+        Ok(_) => context.post(Event::GetStatus { completion: on_completion(decide) }),
+        Err(cause) => decide(Err(cause)),
+    }));
 }
 
 /// Returns the command for the catalog that makes a change, or `None` if there is nothing to do.
 fn next_command(
-    cluster: &Cluster,
-    schema: &Schema,
+    current: &CurrentCatalog,
     node_status: &NodeStatus,
     change: MembershipChange,
 ) -> Result<Option<CatalogCommand>, Error> {
@@ -52,12 +52,14 @@ fn next_command(
             Ok(Some(CatalogCommand::AnnounceNode { address, is_learner }))
         }
         // A running node would at once register its own address again. Meanwhile, the others could not reach it.
-        MembershipChange::SetAddress { node, .. } if node_removal::is_alive(cluster, node_status, node) => {
+        MembershipChange::SetAddress { node, .. }
+            if node_removal::is_alive(current.cluster(), node_status, node) =>
+        {
             Ok(None)
         }
         MembershipChange::SetAddress { node: id, address } => {
             Ok(Some(CatalogCommand::SetNodeAddress { id, address }))
         }
-        MembershipChange::Remove(node) => node_removal::remove(cluster, schema, node_status, node),
+        MembershipChange::Remove(node) => node_removal::remove(current, node_status, node),
     }
 }

@@ -11,17 +11,20 @@
 use std::collections::BTreeSet;
 
 use api::{Cluster, NodeState, Schema, future_of};
-use catalog::CatalogCommand;
+use catalog::{CatalogCommand, CurrentCatalog};
 use core_types::{Error, NodeId};
 
 use crate::{NodeStatus, context::NodeContext, event_loop::Event};
 
 /// Returns the command that decommissions these nodes. Returns `None` if all are already being decommissioned, or were
 /// removed.
-pub(crate) fn decommission(cluster: &Cluster, ids: &[NodeId]) -> Result<Option<CatalogCommand>, Error> {
+pub(crate) fn decommission(
+    current: &CurrentCatalog,
+    ids: &[NodeId],
+) -> Result<Option<CatalogCommand>, Error> {
     let mut active = Vec::new();
     for &id in BTreeSet::from_iter(ids) {
-        match state_of(cluster, id)? {
+        match state_of(current.cluster(), id)? {
             NodeState::Decommissioning | NodeState::Removed => {}
             NodeState::Joining => {
                 return Err(Error::invalid(format!("node {id} has not joined yet; forget it instead")));
@@ -38,11 +41,11 @@ pub(crate) fn decommission(cluster: &Cluster, ids: &[NodeId]) -> Result<Option<C
 
 /// Returns the command that removes a node. Returns `None` if the node was already removed.
 pub(crate) fn forget(
-    cluster: &Cluster,
-    schema: &Schema,
+    current: &CurrentCatalog,
     node_status: &NodeStatus,
     id: NodeId,
 ) -> Result<Option<CatalogCommand>, Error> {
+    let (cluster, schema) = (current.cluster(), current.schema());
     let state = state_of(cluster, id)?;
     if state == NodeState::Removed {
         return Ok(None);
@@ -63,25 +66,22 @@ pub(crate) fn forget(
 /// some rows. So a dead node that stores tables or topics is only decommissioned. It is removed after it has returned, or when an
 /// operator forgets it.
 pub(crate) fn remove(
-    cluster: &Cluster,
-    schema: &Schema,
+    current: &CurrentCatalog,
     node_status: &NodeStatus,
     id: NodeId,
 ) -> Result<Option<CatalogCommand>, Error> {
+    let (cluster, schema) = (current.cluster(), current.schema());
     if is_alive(cluster, node_status, id) || cluster.stores_data_on(schema, id) {
-        decommission(cluster, &[id])
+        decommission(current, &[id])
     } else {
-        forget(cluster, schema, node_status, id)
+        forget(current, node_status, id)
     }
 }
 
 /// Returns the command that removes a decommissioned node without data, if there is such a node and this node leads the
 /// catalog. `node_status` is the latest status of this node.
 pub(crate) async fn next_removal(context: &NodeContext, node_status: &NodeStatus) -> Option<CatalogCommand> {
-    let find = |node_status: &NodeStatus| {
-        let current = context.published.current().ok()?;
-        node_without_data(current.cluster(), current.schema(), node_status)
-    };
+    let find = |node_status: &NodeStatus| node_without_data(&context.published.current().ok()?, node_status);
     // Usually, there is no such node, and idle groups need not wake up.
     find(node_status)?;
     let id = find(&confirmed_status(context).await.ok()?)?;
@@ -101,7 +101,8 @@ pub(crate) async fn confirmed_status(context: &NodeContext) -> Result<NodeStatus
 }
 
 /// Returns a decommissioned node that has no data any more, if this node leads the catalog.
-fn node_without_data(cluster: &Cluster, schema: &Schema, node_status: &NodeStatus) -> Option<NodeId> {
+fn node_without_data(current: &CurrentCatalog, node_status: &NodeStatus) -> Option<NodeId> {
+    let (cluster, schema) = (current.cluster(), current.schema());
     let mut leaving = cluster.nodes.iter().filter(|node| node.state == NodeState::Decommissioning);
     let found = leaving.find(|node| !may_have_data(cluster, schema, node_status, node.id));
     found.filter(|_| node_status.leads_catalog()).map(|node| node.id)
@@ -146,7 +147,7 @@ mod tests {
         NodeState::{Active, Decommissioning, Joining, Removed},
         Placement, Ring,
     };
-    use catalog::testing::schema;
+    use catalog::testing::{current, schema};
     use core_types::GroupId;
 
     use super::*;
@@ -188,8 +189,9 @@ mod tests {
     #[test]
     fn live_members_cannot_be_forgotten() {
         let forget = |cluster: &Cluster, alive: &[u64], voters: &[u64], id| {
-            forget(cluster, &Schema::default(), &status(alive, voters), NodeId(id))
+            forget(&current(cluster, &Schema::default()), &status(alive, voters), NodeId(id))
         };
+        let decommission = |cluster: &Cluster, ids| decommission(&current(cluster, &Schema::default()), ids);
         let one = cluster(&[Active, Removed, Joining], &[1]);
         assert!(decommission(&one, &[NodeId(3)]).is_err());
         assert_eq!(decommission(&one, &[NodeId(2)]), Ok(None));
@@ -211,12 +213,12 @@ mod tests {
         let states = [Active, Active, Active];
         let cluster = Cluster { announced_nodes: vec![announced], ..cluster(&states, &[1, 2, 3]) };
         let status = status(&[2], &[1, 2, 3]);
-        let removed = |id| remove(&cluster, &Schema::default(), &status, NodeId(id));
+        let removed = |id| remove(&current(&cluster, &Schema::default()), &status, NodeId(id));
         assert_eq!([removed(1), removed(2)], [set(1, Decommissioning), set(2, Decommissioning)]);
         assert_eq!([removed(3), removed(4)], [set(3, Removed), set(4, Removed)]);
         assert!(removed(5).is_err());
         // The node may return with the only copy of some rows.
-        let with_table = remove(&cluster, &table_on_third_node(), &status, NodeId(3));
+        let with_table = remove(&current(&cluster, &table_on_third_node()), &status, NodeId(3));
         assert_eq!(with_table, set(3, Decommissioning));
     }
 
@@ -225,11 +227,15 @@ mod tests {
         let mut cluster = cluster(&[Active, Active, Decommissioning], &[1]);
         cluster.groups[0].placement.learners = vec![NodeId(2)];
         let (schema, mut status) = (Schema::default(), status(&[2, 3], &[1]));
-        assert_eq!(node_without_data(&cluster, &schema, &status), Some(NodeId(3)));
-        assert_eq!(node_without_data(&cluster, &table_on_third_node(), &status), None);
+        assert_eq!(node_without_data(&current(&cluster, &schema), &status), Some(NodeId(3)));
+        assert_eq!(node_without_data(&current(&cluster, &table_on_third_node()), &status), None);
         status.groups[0].members.learners = [NodeId(3)].into();
-        assert_eq!(node_without_data(&cluster, &schema, &status), None, "it still has a replica");
+        assert_eq!(node_without_data(&current(&cluster, &schema), &status), None, "it still has a replica");
         status.groups[0] = ReplicaStatus { members: Members::of([NodeId(1)]), ..ReplicaStatus::default() };
-        assert_eq!(node_without_data(&cluster, &schema, &status), None, "another node leads the catalog");
+        assert_eq!(
+            node_without_data(&current(&cluster, &schema), &status),
+            None,
+            "another node leads the catalog"
+        );
     }
 }

@@ -115,7 +115,7 @@ fn expired_versions(
         if newer >= rule.kept_versions
             && is_due(now, replaced_us, rule.noncurrent_days)
             && selects(rule, &version)
-            && version.description.lock.allows_removal(now.micros(), false)
+            && version.description.lock.allows_removal(now, false)
         {
             expired.push(Some(version.id));
         }

@@ -328,7 +328,7 @@ fn check_deletion(
     check(&deletion.conditions, stored)?;
     let lock = stored.filter(|_| removes_version).map(|it| it.version.description.lock).unwrap_or_default();
     access::check_lock(transaction, (bucket, name), deletion.bypasses_governance, |bypasses| {
-        lock.allows_removal(transaction.expiry.micros(), bypasses)
+        lock.allows_removal(transaction.expiry, bypasses)
     })
 }
 
@@ -386,7 +386,7 @@ pub(crate) fn change(
         check(conditions, Some(&stored))?;
         // Attributes such as the encoding or a wrapped key decide what a reader gets from the bytes.
         access::check_lock(transaction, (bucket, name), false, |bypasses| {
-            lock.allows_removal(transaction.expiry.micros(), bypasses)
+            lock.allows_removal(transaction.expiry, bypasses)
         })?;
         stored.version.patches = Some((stored.version.metageneration(), transaction.now_us()));
     }
@@ -406,7 +406,7 @@ pub(crate) fn change(
             VersionChange::LegalHold(is_on) => description.lock.legal_hold = Some(is_on),
             VersionChange::Retention { retention, bypasses_governance } => {
                 access::check_lock(transaction, (bucket, name), bypasses_governance, |bypasses| {
-                    lock.allows_retention(retention, transaction.expiry.micros(), bypasses)
+                    lock.allows_retention(retention, transaction.expiry, bypasses)
                 })?;
                 description.lock.retention = retention;
             }

@@ -10,7 +10,7 @@ use tables::replica_writes::{planned_schema, send_planned};
 use super::{
     tables_paxos::Counter,
     tables_repair::{restart_all, stored},
-    tables_write::{holders, outcome, row, write},
+    tables_write::{ANSWER_TICKS, holders, outcome, row, write},
     *,
 };
 
@@ -86,6 +86,21 @@ fn deletions_are_purged_as_soon_as_all_owners_have_them() {
     assert!(context.tables.purged_before_seconds(table) > 7);
     context.tables.unfinished_batches.set(NodeId(9), Some(Hlc(7_500_000)));
     assert_eq!(context.tables.purged_before_seconds(table), 7, "the batch may still write older rows");
+}
+
+#[test]
+fn nothing_is_purged_by_the_catalog_from_before_a_start() {
+    let (mut cluster, table) = Cluster::with_table(3, 3, 1);
+    drop(cluster.node(1).change_members(api::CATALOG_GROUP, Members::of((1..=3).map(NodeId))));
+    cluster.run_ticks(ANSWER_TICKS);
+    assert!(cluster.node(1).gc_horizon(table).is_some());
+    (1..=3).for_each(|id| cluster.crash(id));
+    cluster.start(1);
+    cluster.run_ticks(ANSWER_TICKS);
+    assert!(cluster.node(1).gc_horizon(table).is_none(), "the others may have raised `gc_grace_seconds`");
+    cluster.start(2);
+    cluster.run_ticks(4 * ANSWER_TICKS);
+    assert!(cluster.node(1).gc_horizon(table).is_some());
 }
 
 /// The catalog may have added an owner that already has rows, and that the current owners do not know yet.
