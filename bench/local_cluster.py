@@ -9,6 +9,9 @@ import subprocess
 import tempfile
 import time
 
+PORTS = {"postgresql": 5432, "etcd": 2379, "s3": 9000, "http": 7070, "node": 7071}
+START_LIMIT_S = 600
+
 
 def output(*command):
     result = subprocess.run(command, capture_output=True, text=True)
@@ -17,14 +20,13 @@ def output(*command):
 
 
 class Node:
-    """A server on the address `network`.`number`, with the default ports. The command `wrapper` starts it.
+    """A server on the address `network`.`number`, with the listeners `ports`. The command `wrapper` starts it.
 
     With the URL `followed`, it is a follower of those backups."""
 
-    def __init__(self, binary, folder, number, options=(), network="127.0.0", wrapper=(), followed=None):
+    def __init__(self, binary, folder, number, options=(), network="127.0.0", wrapper=(), followed=None, ports=PORTS):
         self.binary, self.data, self.host = binary, folder / str(number), f"{network}.{number}"
         self.wrapper, self.followed = wrapper, followed
-        ports = {"postgresql": 5432, "etcd": 2379, "s3": 9000, "http": 7070, "node": 7071}
         self.options = [*options, "--listen=all=off"]
         self.options += [f"--listen={name}={self.host}:{port}" for name, port in ports.items()]
         self.start()
@@ -35,11 +37,22 @@ class Node:
             self.process = subprocess.Popen(
                 [*self.wrapper, self.binary, *command, "--data-dir", self.data, *self.options], stdout=log, stderr=log
             )
+        try:
+            self.await_listeners()
+        except BaseException:
+            # The caller of the constructor has no node yet that it could kill.
+            self.kill()
+            raise
+
+    def await_listeners(self):
         listeners = self.data / "listen.json"
+        deadline = time.monotonic() + START_LIMIT_S
         while not self.followed and not (
             listeners.exists() and json.loads(listeners.read_text())["pid"] == self.process.pid
         ):
-            assert self.process.poll() is None, self.data.with_suffix(".log").read_text()
+            assert self.process.poll() is None and time.monotonic() < deadline, self.data.with_suffix(
+                ".log"
+            ).read_text()
             time.sleep(0.05)
 
     def kill(self):
@@ -66,11 +79,11 @@ class Node:
 
 
 @contextlib.contextmanager
-def cluster(binary, size, options=(), first=1, network="127.0.0"):
+def cluster(binary, size, options=(), first=1, network="127.0.0", ports=PORTS):
     with tempfile.TemporaryDirectory() as folder, contextlib.ExitStack() as stack:
         nodes, join = [], []
         for number in range(first, first + size):
-            nodes.append(Node(binary, pathlib.Path(folder), number, [*join, *options], network))
+            nodes.append(Node(binary, pathlib.Path(folder), number, [*join, *options], network, ports=ports))
             stack.callback(nodes[-1].kill)
             join = join or nodes[0].join_options()
         nodes[0].await_health()

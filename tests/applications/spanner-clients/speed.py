@@ -21,24 +21,27 @@ TABLE = "CREATE TABLE counters (id bigint PRIMARY KEY, value bigint NOT NULL, no
 TYPES = {"p1": param_types.INT64}
 
 
-def spanner_operations(address):
+def create_database(address):
     database = new_database("speed", TABLE, address=address)
     mutate(database, ("insert", "counters", ["id", "value", "note"], [[id, 0, "x" * 100] for id in range(ROWS)]))
+    return database
 
-    def update(transaction, id):
-        return transaction.execute_update("UPDATE counters SET value = value + 1 WHERE id = $1", {"p1": id}, TYPES)
 
+def increment(transaction, id):
+    return transaction.execute_update("UPDATE counters SET value = value + 1 WHERE id = $1", {"p1": id}, TYPES)
+
+
+def spanner_operations(database):
     return {
         "read by key": lambda id: len(read(database, "counters", ["value", "note"], KeySet([[id]]))),
         "query by key": lambda id: len(
             query(database, "SELECT value, note FROM counters WHERE id = $1", {"p1": id}, TYPES)
         ),
-        "transaction": lambda id: database.run_in_transaction(update, id),
+        "transaction": lambda id: database.run_in_transaction(increment, id),
     }
 
 
-def postgresql_operations(address):
-    db = psql("speed", address)
+def postgresql_operations(db):
     db.isolation_level = psycopg.IsolationLevel.SERIALIZABLE
 
     def update(id):
@@ -90,14 +93,16 @@ def main():
         node = Node(options.binary, options.folder / "node", [], ["spanner", "postgresql"])
         cleanup.callback(node.kill)
         node.wait()
-        measure("Holdfast", node.process.pid, spanner_operations(node.listeners["spanner"]), options.seconds)
-        operations = postgresql_operations(node.listeners["postgresql"])
+        operations = spanner_operations(create_database(node.listeners["spanner"]))
+        measure("Holdfast", node.process.pid, operations, options.seconds)
+        operations = postgresql_operations(psql("speed", node.listeners["postgresql"]))
         measure("Holdfast, as PostgreSQL", node.process.pid, operations, options.seconds)
         # Spanner's client leaves the server idle for longer than psycopg does, and each call then costs more.
         measure("the same, with pauses of 1.3 ms", node.process.pid, operations, options.seconds, 0.0013)
         if options.emulator:
             address, pid = start_emulator(options.emulator, cleanup)
-            measure("emulator", pid, spanner_operations(address), options.seconds)
+            measure("emulator", pid, spanner_operations(create_database(address)), options.seconds)
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -1,4 +1,4 @@
-"""Starts PostgreSQL 15 and Holdfast for the programs that compare them."""
+"""Starts PostgreSQL, by default version 15, and Holdfast for the programs that compare them."""
 
 import contextlib
 import json
@@ -24,12 +24,12 @@ def server_folder(name):
 
 
 @contextlib.contextmanager
-def started_postgresql(data):
+def started_postgresql(data, programs=DEBIAN_PROGRAMS, version="15", settings=POSTGRESQL_SETTINGS):
     """Yields the connection string of a PostgreSQL that keeps its files in `data`."""
     user = "postgres" if os.geteuid() == 0 else None
 
     def run(name, *arguments):
-        program = shutil.which(name, path=DEBIAN_PROGRAMS) or name
+        program = shutil.which(name, path=programs) or name
         subprocess.run([program, "-D", data, *arguments], check=True, stdout=subprocess.DEVNULL, user=user, cwd="/")
 
     if not (data / "PG_VERSION").exists():
@@ -37,18 +37,19 @@ def started_postgresql(data):
         if user:
             shutil.chown(data, user)
         run("initdb", "--locale=C", "--encoding=UTF8", "--username=postgres", "--auth=trust", "--no-sync")
-    if (data / "PG_VERSION").read_text().strip() != "15":
-        sys.exit("the comparison needs version 15 of PostgreSQL")
+    if (data / "PG_VERSION").read_text().strip() != version:
+        sys.exit(f"the comparison needs version {version} of PostgreSQL")
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
-    settings = " ".join(f"-c {setting}" for setting in POSTGRESQL_SETTINGS.split())
-    run(
-        "pg_ctl", "start", "--log", data / "log", "-o", f"-p {port} -h 127.0.0.1 -c unix_socket_directories= {settings}"
-    )
+    options = f"-p {port} -h 127.0.0.1 -c unix_socket_directories="
+    options += "".join(f" -c {setting}" for setting in settings.split())
     try:
+        run("pg_ctl", "start", "--log", data / "log", "-o", options)
         yield f"host=127.0.0.1 port={port} user=postgres"
     finally:
-        run("pg_ctl", "stop", "--mode=fast")
+        # An interrupted start may have left a server, and a failed start has left none.
+        if (data / "postmaster.pid").exists():
+            run("pg_ctl", "stop", "--mode=fast")
 
 
 @contextlib.contextmanager
