@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use prost::Message;
 use protocol_common::grpc::{Code, Responses};
+use runtime::task::{JoinHandle, spawn_for_client};
 use sql::{ReadWriteMode, TimedTransaction};
 
 use crate::{
@@ -90,19 +91,13 @@ pub(crate) async fn write_groups(
         .next()
         .ok_or_else(|| Failure::invalid("the request has no mutation groups"))??;
     for (index, group) in (0..).zip(wire::repeated(&request, GROUPS)) {
-        let (mutations, mut attempts) =
-            (Arc::new(CommitMutations(request.slice_ref(group?), MUTATIONS_OF_GROUP)), 0..MAX_ATTEMPTS);
-        let committed = loop {
-            let mode = ReadWriteMode {
-                is_serializable: true,
-                locks_reads: attempts.next() != Some(0),
-                is_used_at_once: true,
-            };
-            match commit_alone(&call, mode, mutations.clone()).await {
-                Err(failure) if failure.code == Code::Aborted && !attempts.is_empty() => {}
-                committed => break committed,
-            }
-        };
+        let mutations = Arc::new(CommitMutations(request.slice_ref(group?), MUTATIONS_OF_GROUP));
+
+        // This future pauses while its client reads nothing, but other sessions may wait for a transaction's requests.
+        let mut task = AbortOnDrop(spawn_for_client(commit_group(call.clone(), mutations)));
+        let failed = |_| Failure::new(Code::Unknown, "the task of the request has failed");
+        let committed = (&mut task.0).await.map_err(failed)?;
+
         let status = Some(committed.as_ref().err().map(Failure::to_message).unwrap_or_default());
         let commit_timestamp = committed.ok().and_then(|(timestamp, _)| Timestamp::of_micros(timestamp));
         if let Some(responses) = &responses {
@@ -116,6 +111,28 @@ pub(crate) async fn write_groups(
         }
     }
     Ok(())
+}
+
+/// Commits one group of a `BatchWrite`, and repeats it if concurrent transactions abort it.
+async fn commit_group(call: SessionCall, mutations: Arc<CommitMutations>) -> Outcome<(u64, Option<usize>)> {
+    let mut attempts = 0..MAX_ATTEMPTS;
+    loop {
+        let locks_reads = attempts.next() != Some(0);
+        let mode = ReadWriteMode { is_serializable: true, locks_reads, is_used_at_once: true };
+        match commit_alone(&call, mode, mutations.clone()).await {
+            Err(failure) if failure.code == Code::Aborted && !attempts.is_empty() => {}
+            committed => return committed,
+        }
+    }
+}
+
+/// Ends a task when its request is dropped.
+struct AbortOnDrop<T>(JoinHandle<T>);
+
+impl<T> Drop for AbortOnDrop<T> {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
 }
 
 /// Applies the mutations and commits. Returns the timestamp, and the number of mutations.
