@@ -98,16 +98,12 @@ async fn page() -> String {
             refused_types.push(name);
         }
     }
-    let mut system_functions = Vec::new();
     for function in FUNCTIONS {
         let arguments: Vec<_> = function.arguments.iter().map(|to| format!("'0'::{to}")).collect();
-        if ask(&mut session, &format!("SELECT {}({})", function.name, arguments.join(", "))).await != refusal
-        {
-            system_functions.push(function.name);
-        }
+        let answer = ask(&mut session, &format!("SELECT {}({})", function.name, arguments.join(", "))).await;
+        assert_ne!(answer, refusal, "the page says that {} works", function.name);
     }
-    let refused_functions = FUNCTIONS.iter().map(|function| function.name);
-    let refused_functions = refused_functions.filter(|name| !system_functions.contains(name));
+    assert_eq!(relation_names(INFORMATION_SCHEMA, false).count(), 0, "the page names no such empty relation");
     let mut variables = async |condition: &str| {
         list(ask(&mut session, &format!("SELECT name FROM pg_settings WHERE {condition}")).await.split(','))
     };
@@ -121,12 +117,10 @@ async fn page() -> String {
         ("scalar functions", list(function_names().filter(is_scalar))),
         ("aggregates", list(function_names().filter(|name| is_aggregate(name)))),
         ("set-returning functions", list(function_names().filter(|name| is_set_returning(name)))),
-        ("system functions", list(&system_functions)),
-        ("refused system functions", list(refused_functions)),
+        ("system functions", list(FUNCTIONS.iter().map(|function| function.name))),
         ("pg_catalog", list(relation_names(PG_CATALOG, true))),
         ("empty pg_catalog", list(relation_names(PG_CATALOG, false))),
         ("information_schema", list(relation_names(INFORMATION_SCHEMA, true))),
-        ("empty information_schema", list(relation_names(INFORMATION_SCHEMA, false))),
         ("variables", variables("context <> 'internal' AND short_desc NOT LIKE 'Has no effect%'").await),
         ("variables without effect", variables("short_desc LIKE 'Has no effect%'").await),
         ("constant variables", variables("context = 'internal'").await),
