@@ -356,6 +356,12 @@ pub trait StateMachines: Send + Sync {
     /// state machine.
     fn barrier(&self, permit: Permit, group: GroupId, completion: Completion<()>);
 
+    /// Returns `true` if a [barrier](StateMachines::barrier) would complete at once, so that the caller needs none.
+    fn is_current(&self, group: GroupId) -> bool {
+        let _ = group;
+        false
+    }
+
     /// Sends `note` to the leader's state machine, without writing a log entry. The answer is the result of
     /// [`StateMachine::on_notification`]. When the leader's state machine gets the notification, its state includes
     /// every entry that was acknowledged before this call. Needs a `Write` permit on the state machine.

@@ -197,6 +197,7 @@ impl<'a> Committer<'a> {
     pub(crate) async fn commit(mut self) -> Result<bool, KvError> {
         let node = &*self.link.node;
         self.warm_cache().await;
+        let _running = node.running_commits.clone();
         let mut patience = None::<Patience<'_>>;
         let mut false_conflicts = 0;
         let mut was_blocked = false;

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use core_types::Error;
 use futures_util::future::join_all;
 use replicated_state::GroupClient;
-use runtime::{Clock, time};
+use runtime::{Clock, deferred_wakeups::hold_wakeups, task, time};
 
 use crate::{
     error::{KvError, is_temporary},
@@ -117,12 +117,34 @@ impl GroupLink {
 
     /// Returns when the local replica of `range` has every entry that was acknowledged before the call. Tries once.
     pub(crate) async fn barrier(&self, range: RangeId) -> Result<(), Error> {
-        future_of(|completion| self.group_of(range).barrier(&Principal::Node, completion)).await
+        let group = self.group_of(range);
+        if group.is_current() {
+            return Ok(());
+        }
+        future_of(|completion| group.barrier(&Principal::Node, completion)).await
     }
 
     /// Sends a call to the leader of `range` once.
     pub(crate) async fn call(&self, range: RangeId, call: Call) -> Result<Answer, Error> {
-        Ok(Answer::decode(&self.send(range, &call).await?)?)
+        match self.node.replica_of(range).and_then(|replica| self.answer_at_once(&replica, &call)) {
+            Some(answer) => Ok(answer),
+            None => Ok(Answer::decode(&self.send(range, &call).await?)?),
+        }
+    }
+
+    /// Returns the answer to a call if `replica` leads its range, and need not wait.
+    fn answer_at_once(&self, replica: &Replica, call: &Call) -> Option<Answer> {
+        // Calls to a lost range must take the way that refuses them.
+        let is_lost = || {
+            let group = self.group.range_store().group_of_range(replica.id.0);
+            self.group.cluster().range(group).is_some_and(|range| range.moves.is_lost)
+        };
+        if !replica.is_leader() || (replica.id != RangeId::FIRST && is_lost()) {
+            return None;
+        }
+
+        let leader = replica.leader.read().as_ref()?.upgrade()?;
+        leader.answer_at_once(call)
     }
 
     /// Sends a call to the leader of `range` until it has an answer.
@@ -147,11 +169,15 @@ impl GroupLink {
                 return Ok(());
             }
         }
-        let earlier_requests = node.snapshot_requests.load(SeqCst);
-        let ask = with_patience(&node.clock, || self.ask_for_snapshot(earlier_requests));
-        let timestamp = Box::pin(time::timeout(PATIENCE, ask))
-            .await
-            .unwrap_or_else(|| Err(Error::busy("no leader of the first range has answered in time")))?;
+        let timestamp = match self.answer_at_once(&node.replica, &Call::Snapshot) {
+            Some(answer) => self.accept_snapshot(&answer),
+            None => {
+                let earlier_requests = node.snapshot_requests.load(SeqCst);
+                let ask = with_patience(&node.clock, || self.ask_for_snapshot(earlier_requests));
+                let late = || Err(Error::busy("no leader of the first range has answered in time"));
+                Box::pin(time::timeout(PATIENCE, ask)).await.unwrap_or_else(late)?
+            }
+        };
         // Only a state that was replaced meanwhile needs this.
         self.make_readable(&node.replica, timestamp).await?;
         Ok(())
@@ -163,15 +189,20 @@ impl GroupLink {
         let mut last = node.last_snapshot.lock().await;
         if last.request <= earlier_requests {
             let request = node.snapshot_requests.fetch_add(1, SeqCst) + 1;
-            let Answer { timestamp, index, .. } = self.call(RangeId::FIRST, Call::Snapshot).await?;
-            if !wait_briefly(&node.replica, |replica| replica.index() >= index).await {
+            let answer = self.call(RangeId::FIRST, Call::Snapshot).await?;
+            if !wait_briefly(&node.replica, |replica| replica.index() >= answer.index).await {
                 self.barrier(RangeId::FIRST).await?;
             }
-            node.hear_of(timestamp);
-            node.replica.set_readable(timestamp, index);
-            *last = LastSnapshot { request, timestamp };
+            *last = LastSnapshot { request, timestamp: self.accept_snapshot(&answer) };
         }
         Ok(last.timestamp)
+    }
+
+    /// Takes the answer to a call for a snapshot, and returns its timestamp.
+    fn accept_snapshot(&self, answer: &Answer) -> u64 {
+        self.node.hear_of(answer.timestamp);
+        self.node.replica.set_readable(answer.timestamp, answer.index);
+        answer.timestamp
     }
 
     /// Lets [`LocalNode::latest`] reach `timestamp`, which it has on the leader of the first range.
@@ -184,12 +215,26 @@ impl GroupLink {
         Ok(())
     }
 
+    /// Works like [`GroupLink::make_readable`], but returns `false` if that needs another node or a wait.
+    pub(crate) fn make_readable_at_once(&self, replica: &Replica, timestamp: u64) -> bool {
+        if timestamp <= replica.readable_until() {
+            return true;
+        }
+
+        // The answer covers all timestamps that were issued before the question.
+        let latest = self.node.latest().max(timestamp);
+        if let Some(answer) = self.answer_at_once(replica, &Call::ReadIndex) {
+            replica.set_readable(latest, answer.index);
+        }
+        timestamp <= replica.readable_until()
+    }
+
     /// Lets `replica` serve readers at `timestamp`, which is at most [`LocalNode::latest`]. Returns `false` if it lags too
     /// far. The replica of the first range is always awaited.
     pub(crate) async fn make_readable(&self, replica: &Replica, timestamp: u64) -> Result<bool, KvError> {
         let node = &*self.node;
         let is_first = replica.id == RangeId::FIRST;
-        if timestamp <= replica.readable_until() {
+        if self.make_readable_at_once(replica, timestamp) {
             return Ok(true);
         } else if is_first && replica.authority().bound == 0 && !replica.has_splits() {
             // No other range has ever had a timestamp. So this one has had it, and its state was replaced.
@@ -233,7 +278,14 @@ impl GroupLink {
                 &self.call(range, Call::Propose { entry, frees_memory }).await?.content,
             ));
         }
-        let applied = future_of(|done| self.group_of(range).propose(&Principal::Node, proposal, done));
+        let submit = || future_of(|done| self.group_of(range).propose(&Principal::Node, proposal, done));
+        let (applied, event_loop) = hold_wakeups(submit);
+
+        // The tasks that are ready may add their entries, so that all share a sync. Nothing waits for a timer or a client.
+        if self.node.has_several_commits() {
+            task::yield_now().await;
+        }
+        drop(event_loop);
         Ok(Verdict::decode(&applied.await?))
     }
 
@@ -256,7 +308,7 @@ impl GroupLink {
         let proposal = entry.freeing();
         loop {
             match self.propose_repeatedly(range, proposal.clone()).await {
-                Ok(Verdict::Late) => runtime::task::yield_now().await,
+                Ok(Verdict::Late) => task::yield_now().await,
                 verdict => return verdict == Ok(Verdict::Done),
             }
         }

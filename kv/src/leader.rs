@@ -9,8 +9,9 @@
 //! Until the first split, a commit usually takes its timestamp from the wall time in its entry, without a stamp.
 //!
 //! Read [`Leader::stamp`] and [`Leader::read_index`] first, then [`timestamps`]. [`endings`] is the second phase of
-//! two-phase commit. [`tasks`] runs all this for each replica, in a [`task_set`].
+//! two-phase commit. [`answers`] has the calls, and [`tasks`] runs all this for each replica, in a [`task_set`].
 
+mod answers;
 mod endings;
 mod task_set;
 pub(crate) mod tasks;
@@ -37,6 +38,7 @@ use crate::{
         entry::{Entry, Stamp, Verdict},
     },
     group_link::GroupLink,
+    leader::timestamps::{TimestampService, TimestampState},
     replica::Replica,
     settings::InjectedKvBug,
 };
@@ -64,9 +66,11 @@ pub(crate) struct Issued {
 }
 
 /// This node as the leader of one range. No future of its methods may be dropped before its end, unless the node stops.
-pub(crate) struct Leader<'a> {
-    pub(crate) link: &'a Arc<GroupLink>,
-    pub(crate) replica: &'a Arc<Replica>,
+pub(crate) struct Leader {
+    link: Arc<GroupLink>,
+    replica: Arc<Replica>,
+    /// Only the first range issues timestamps.
+    timestamps: TimestampState,
     /// The epoch that this node has begun, or 0.
     epoch: AtomicU64,
     takeover_turn: tokio::sync::Mutex<()>,
@@ -81,10 +85,15 @@ pub(crate) fn deposed() -> Error {
     Error::busy("another node has begun to lead the range")
 }
 
-impl<'a> Leader<'a> {
-    pub(crate) fn new(link: &'a Arc<GroupLink>, replica: &'a Arc<Replica>) -> Leader<'a> {
-        let (epoch, takeover_turn, marks, mark_removed, unstamped, stamp_turn) = Default::default();
-        Leader { link, replica, epoch, takeover_turn, marks, mark_removed, unstamped, stamp_turn }
+impl Leader {
+    fn new(link: Arc<GroupLink>, replica: Arc<Replica>) -> Leader {
+        let (timestamps, epoch, takeover_turn, marks, mark_removed, unstamped, stamp_turn) =
+            Default::default();
+        Leader { link, replica, timestamps, epoch, takeover_turn, marks, mark_removed, unstamped, stamp_turn }
+    }
+
+    fn timestamps(&self) -> TimestampService<'_> {
+        TimestampService { leader: self, state: &self.timestamps }
     }
 
     fn holds(&self, epoch: u64) -> bool {
@@ -134,6 +143,18 @@ impl<'a> Leader<'a> {
             removed.await;
         }
         self.confirm(epoch).await.map(|()| self.replica.index())
+    }
+
+    /// Returns whether [`Leader::confirm`] would succeed without waiting.
+    fn is_confirmed(&self, epoch: u64) -> bool {
+        self.link.group_of(self.replica.id).is_current() && self.holds(epoch)
+    }
+
+    /// Works like [`Leader::read_index`]. Returns `None` if that would wait or fail.
+    fn read_index_at_once(&self, epoch: u64) -> Option<u64> {
+        // An entry with an unknown outcome ends the epoch before it loses its mark, so the epoch is checked last.
+        let has_no_marks = self.marks.lock().open.is_empty();
+        (has_no_marks && self.is_confirmed(epoch)).then(|| self.replica.index())
     }
 
     /// Gives an entry a timestamp, and proposes it. `issue` gets the number of timestamps, and whether one is for a change

@@ -21,7 +21,7 @@
 //! | `commit` | the coordinator of each commit, with two phases for several ranges |
 //! | `leader` | timestamps, and the end of prepared parts |
 //! | `split` | chooses and runs splits |
-//! | `client` | assembles all this. `local_node.rs` has the shared state, and `group_link.rs` reaches the Raft groups |
+//! | `client` | assembles all this. `local_node.rs` has the shared state, and `group_link.rs` reaches the Raft groups, or a `local_leader.rs` |
 //!
 //! # Tests of other crates
 //!
@@ -43,6 +43,7 @@ mod error;
 mod formats;
 mod group_link;
 mod leader;
+mod local_leader;
 mod local_node;
 mod locks;
 mod machine;

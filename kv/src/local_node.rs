@@ -60,6 +60,8 @@ pub(crate) struct LocalNode {
     pub(crate) renewal_wanted: Notify,
     /// Lets one task propose an entry that advances the timestamp, while the others wait.
     pub(crate) advance_turn: tokio::sync::Mutex<()>,
+    /// Each running commit has a clone.
+    pub(crate) running_commits: Arc<()>,
     /// No change of [metadata](crate::SplitSettings::metadata_end) that this node has applied or stamped is later.
     pub(crate) metadata_changed_at: AtomicU64,
     pub(crate) locks: Arc<NodeLocks>,
@@ -87,6 +89,7 @@ impl LocalNode {
             recent_snapshot: Mutex::default(),
             renewal_wanted: Notify::new(),
             advance_turn: Default::default(),
+            running_commits: Arc::default(),
             metadata_changed_at: AtomicU64::new(0),
             lock_report: LockReport::default(),
             lock_requests: Semaphore::new(MAX_LOCK_REQUESTS),
@@ -144,6 +147,11 @@ impl LocalNode {
     pub(crate) fn time_ahead(&self) -> Option<Duration> {
         let ahead_us = self.latest().saturating_sub(self.clock.wall_micros());
         (ahead_us > runtime::CLOCK_DIFFERENCE_MAX_US).then(|| Duration::from_micros(ahead_us))
+    }
+
+    /// Returns whether commits could share a sync. Otherwise waiting for other commits would only delay a lone client.
+    pub(crate) fn has_several_commits(&self) -> bool {
+        Arc::strong_count(&self.running_commits) - 1 > 1
     }
 
     pub(crate) fn hear_of(&self, timestamp: u64) {

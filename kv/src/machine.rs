@@ -452,6 +452,10 @@ impl StateMachine for KvMachine {
     }
 
     fn restore(&mut self, state: Arc<dyn StateStore>) -> Result<(), Error> {
+        // A reader that sees the new state must not take it for the old version of the metadata.
+        if self.is_first {
+            self.node.metadata_changed_at.store(u64::MAX, SeqCst);
+        }
         self.replica.restore(state, &self.node.settings)?;
         self.stored_progress = self.replica.progress();
         if self.is_first {

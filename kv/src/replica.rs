@@ -25,7 +25,7 @@ use std::{
     mem,
     pin::pin,
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicBool, AtomicU64, Ordering::SeqCst},
     },
 };
@@ -43,6 +43,7 @@ use crate::{
         PROGRESS_KEY, Progress, QueueBounds, QueuePosition, RangeId, Version, current_key, history_key,
         queue_key, shortened,
     },
+    local_leader::LocalLeader,
     ranges::{Range, RangeMap},
     replica::{
         intent_state::Intents, prepared::Prepared, resident::Resident, unwritten::Unwritten, watch::Watch,
@@ -194,6 +195,8 @@ pub(crate) struct Replica {
     /// The leader has confirmed that this replica knows of all commits up to this timestamp.
     readable_until: AtomicU64,
     is_leader: AtomicBool,
+    /// Answers the calls to this replica while it leads. `None` until the background work has begun.
+    pub(crate) leader: RwLock<Option<Weak<dyn LocalLeader>>>,
     /// Wakes the tasks that wait for another entry, or another leader.
     pub(crate) advanced: Notify,
     /// Wakes the one task that reads the queues.
@@ -224,6 +227,7 @@ impl Replica {
             has_splits,
             readable_until,
             is_leader,
+            leader: RwLock::default(),
             advanced,
             queues_changed,
             prepared_changed,

@@ -16,7 +16,10 @@
 pub(crate) mod held_locks;
 mod lock_fence;
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, atomic::Ordering::SeqCst},
+    time::Duration,
+};
 
 use api::ReadTier;
 use bytes::Bytes;
@@ -117,6 +120,23 @@ impl KvTransaction {
     /// Returns `false` if this node knows of no commit after the snapshot.
     pub fn has_later_commits(&self) -> bool {
         self.fetcher.link.node.latest() > self.snapshot
+    }
+
+    /// Returns a number for the [metadata](crate::SplitSettings::metadata_end) that this transaction reads, without reading it.
+    /// All transactions of this node that get the same number read the same metadata.
+    ///
+    /// Returns `None` if the transaction has changed metadata, or if a later commit may have done so.
+    pub fn metadata_version(&self) -> Option<u64> {
+        let node = &self.fetcher.link.node;
+        let end = &node.settings.splits.as_ref()?.metadata_end;
+        if self.footprint.changes.writes.first_from(&[]).is_some_and(|key| key < &end[..]) {
+            return None;
+        }
+
+        // A change is noted before it becomes readable, so the note must be loaded last.
+        let is_readable = self.snapshot <= node.replica.readable_until();
+        let changed_at = node.metadata_changed_at.load(SeqCst);
+        (is_readable && changed_at <= self.snapshot).then_some(changed_at)
     }
 
     /// Returns a transaction that reads what this one reads now, for another thread. It must not lock or commit.

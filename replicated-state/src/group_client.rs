@@ -54,6 +54,11 @@ impl GroupClient {
         }
     }
 
+    /// Returns `true` if the local state is known to include every entry that was acknowledged before this call.
+    pub fn is_current(&self) -> bool {
+        self.state_machines.is_current(self.group)
+    }
+
     /// Sends a notification of this node to the leader's state machine; see [`StateMachines::notify_leader`].
     pub fn notify_leader(&self, notification: Bytes, completion: Completion<Bytes>) {
         match self.authorize(&Principal::Node, Action::Write) {

@@ -125,6 +125,10 @@ impl api::StateMachines for StateMachinesHandle {
         }
     }
 
+    fn is_current(&self, group: GroupId) -> bool {
+        self.context.group(group).is_ok_and(|replica| self.can_read_locally(&replica))
+    }
+
     fn barrier(&self, permit: Permit, group: GroupId, completion: Completion<()>) {
         match permit.check(Action::Read, Resource::StateMachine(group)) {
             Ok(()) => self.barrier_unchecked(group, completion),

@@ -43,6 +43,25 @@ pub fn coalesce_wakeups<R>(work: impl FnOnce() -> R) -> R {
     work()
 }
 
+/// Runs `work`, and returns the wake-ups that it has deferred. A task can thus let other tasks add their events first.
+pub fn hold_wakeups<R>(work: impl FnOnce() -> R) -> (R, HeldWakeups) {
+    coalesce_wakeups(|| {
+        let earlier = SCOPE.with_borrow(|scope| scope.pending.len());
+        let result = work();
+        (result, HeldWakeups(SCOPE.with_borrow_mut(|scope| scope.pending.split_off(earlier))))
+    })
+}
+
+/// Wake-ups that run when this value is dropped. The thread must hold no lock then.
+#[must_use]
+pub struct HeldWakeups(Vec<Arc<dyn DeferredWakeup>>);
+
+impl Drop for HeldWakeups {
+    fn drop(&mut self) {
+        coalesce_wakeups(|| self.0.drain(..).for_each(defer_wakeup));
+    }
+}
+
 /// Calls [`DeferredWakeup::wake`] of `wakeup` at the end of this thread's scope, or at once if no scope is open.
 /// Consecutive duplicates are merged. Other duplicates are not, so a scope may wake the same receiver more than once.
 pub fn defer_wakeup(wakeup: Arc<dyn DeferredWakeup>) {
@@ -131,6 +150,18 @@ mod tests {
             assert!(calls.lock().unwrap().is_empty());
         });
         assert_eq!(*calls.lock().unwrap(), [("one", false), ("two", false)]);
+    }
+
+    #[test]
+    fn held_wakeups_outlast_their_scope_and_leave_the_earlier_ones_to_it() {
+        let calls = Calls::default();
+        let ((), held) = coalesce_wakeups(|| {
+            defer_wakeup(recording("earlier", &calls, None));
+            hold_wakeups(|| defer_wakeup(recording("held", &calls, None)))
+        });
+        assert_eq!(*calls.lock().unwrap(), [("earlier", true)]);
+        drop(held);
+        assert_eq!(*calls.lock().unwrap(), [("earlier", true), ("held", true)]);
     }
 
     #[test]

@@ -20,23 +20,24 @@ use crate::{
 /// Distance by which the bound is ahead of the timestamps when it is raised, in microseconds.
 const BOUND_STEP_US: u64 = 1_000_000;
 
-pub(crate) struct TimestampService<'a> {
-    leader: &'a Leader<'a>,
+#[derive(Default)]
+pub(super) struct TimestampState {
     /// The epoch in which this node has last issued timestamps, and the last one of them.
     last: Mutex<(u64, u64)>,
     /// Has the bound that this node has last proposed ahead of its need.
     bound_turn: tokio::sync::Mutex<u64>,
 }
 
-impl<'a> TimestampService<'a> {
-    pub(crate) fn new(leader: &'a Leader<'a>) -> TimestampService<'a> {
-        TimestampService { leader, last: Mutex::default(), bound_turn: Default::default() }
-    }
+pub(super) struct TimestampService<'a> {
+    pub(super) leader: &'a Leader,
+    pub(super) state: &'a TimestampState,
+}
 
+impl TimestampService<'_> {
     /// Returns the leader's epoch. In a new one, all timestamps up to the bound count as issued.
     async fn epoch(&self) -> Result<u64, Error> {
         let epoch = self.leader.epoch().await?;
-        let mut last = self.last.lock();
+        let mut last = self.state.last.lock();
         let node = &self.leader.link.node;
         if last.0 < epoch {
             let bound = self.bound(epoch)?;
@@ -55,11 +56,23 @@ impl<'a> TimestampService<'a> {
     /// Returns a timestamp that covers all acknowledged commits, with the index of the first range for it.
     pub(crate) async fn snapshot(&self) -> Result<Answer, Error> {
         let epoch = self.epoch().await?;
-        let node = &self.leader.link.node;
-        let latest = node.latest();
+        let latest = self.leader.link.node.latest();
         self.leader.read_index(epoch).await?;
-        let timestamp = latest.max(node.replica.newest());
-        Ok(Answer { timestamp, index: node.replica.index(), ..Answer::default() })
+        Ok(self.snapshot_from(latest))
+    }
+
+    /// Works like [`TimestampService::snapshot`]. Returns `None` if that would wait, or would be the first of its epoch.
+    pub(crate) fn snapshot_at_once(&self) -> Option<Answer> {
+        let epoch = self.state.last.lock().0;
+        let latest = self.leader.link.node.latest();
+        self.leader.read_index_at_once(epoch)?;
+        Some(self.snapshot_from(latest))
+    }
+
+    fn snapshot_from(&self, latest: u64) -> Answer {
+        let replica = &self.leader.replica;
+        let timestamp = latest.max(replica.newest());
+        Answer { timestamp, index: replica.index(), ..Answer::default() }
     }
 
     /// Returns `count` timestamps for the first range. They need no bound, because a takeover makes them void.
@@ -71,23 +84,11 @@ impl<'a> TimestampService<'a> {
     /// Returns `count` timestamps for another range.
     pub(crate) async fn issue(&self, count: u32) -> Result<Issued, Error> {
         let epoch = self.epoch().await?;
-        let node = &self.leader.link.node;
         self.leader.confirm(epoch).await?;
-        let mut proposed = self.bound_turn.lock().await;
+        let mut proposed = self.state.bound_turn.lock().await;
         loop {
-            let bound = self.bound(epoch)?;
-            match self.take(count, bound, false) {
-                Ok(issued) => {
-                    let last = issued.first + u64::from(count.max(1)) - 1;
-                    node.hear_of(last);
-                    // Otherwise the commits of all ranges would wait for a round of Raft once in each step.
-                    if last + BOUND_STEP_US / 2 > bound.max(*proposed) {
-                        *proposed = last + BOUND_STEP_US;
-                        let raise = Entry::RaiseBound(Authority { epoch, bound: *proposed });
-                        self.leader.link.tell(RangeId::FIRST, &raise);
-                    }
-                    return Ok(issued);
-                }
+            match self.issue_within(Authority { epoch, bound: self.bound(epoch)? }, count, &mut proposed) {
+                Ok(issued) => return Ok(issued),
                 Err(needed) => {
                     self.leader
                         .propose(&Entry::RaiseBound(Authority { epoch, bound: needed + BOUND_STEP_US }))
@@ -97,9 +98,35 @@ impl<'a> TimestampService<'a> {
         }
     }
 
+    /// Works like [`TimestampService::issue`]. Returns `None` if that would wait, or would be the first of its epoch.
+    pub(crate) fn issue_at_once(&self, count: u32) -> Option<Issued> {
+        let epoch = self.state.last.lock().0;
+        if !self.leader.is_confirmed(epoch) {
+            return None;
+        }
+        let mut proposed = self.state.bound_turn.try_lock().ok()?;
+        self.issue_within(Authority { epoch, bound: self.bound(epoch).ok()? }, count, &mut proposed).ok()
+    }
+
+    /// Works like [`TimestampService::take`], and proposes a higher bound before it is needed.
+    fn issue_within(&self, authority: Authority, count: u32, proposed: &mut u64) -> Result<Issued, u64> {
+        let issued = self.take(count, authority.bound, false)?;
+        let last = issued.first + u64::from(count.max(1)) - 1;
+        assert!(last <= authority.bound, "the next leader begins at the bound");
+        self.leader.link.node.hear_of(last);
+
+        // Otherwise the commits of all ranges would wait for a round of Raft once in each step.
+        if last + BOUND_STEP_US / 2 > authority.bound.max(*proposed) {
+            *proposed = last + BOUND_STEP_US;
+            let raise = Entry::RaiseBound(Authority { bound: *proposed, ..authority });
+            self.leader.link.tell(RangeId::FIRST, &raise);
+        }
+        Ok(issued)
+    }
+
     /// Returns `count` new timestamps. If they would exceed `bound`, returns the last one as the error.
     fn take(&self, count: u32, bound: u64, changes_metadata: bool) -> Result<Issued, u64> {
-        let mut last = self.last.lock();
+        let mut last = self.state.last.lock();
         let node = &self.leader.link.node;
         let first = node.time_us().max(last.1 + 1).max(node.replica.newest() + 1);
         let end = first + u64::from(count.max(1)) - 1;

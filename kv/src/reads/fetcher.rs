@@ -88,7 +88,7 @@ impl Fetcher {
         if !replica.was_read.load(Relaxed) {
             replica.was_read.store(true, Relaxed);
         }
-        if timestamp <= replica.readable_until() {
+        if self.link.make_readable_at_once(&replica, timestamp) {
             Ok(Some(replica))
         } else if may_wait(tier) {
             Ok(self.wait(range, self.get_permission(&replica, timestamp))?.then_some(replica))

@@ -210,3 +210,29 @@ fn readers_on_other_threads_see_whole_commits() {
         is_done.store(true, std::sync::atomic::Ordering::Relaxed);
     });
 }
+
+#[tokio::test]
+async fn the_version_of_the_metadata_changes_with_its_keys_alone() {
+    let splits = crate::SplitSettings {
+        range_bytes: u64::MAX,
+        min_range_bytes: u64::MAX,
+        lowest_split: b"m".into(),
+        metadata_end: b"m".into(),
+    };
+    let cluster = TestCluster::with(Settings { splits: Some(splits), ..Settings::default() }, 1);
+    cluster.write(&[("a", "1")]).await;
+    let mut early = cluster.begin(1).await;
+    let first = early.metadata_version().unwrap();
+
+    cluster.write(&[("x", "1")]).await;
+    let mut writer = cluster.begin(1).await;
+    set(&mut writer, "y", "1");
+    assert_eq!([early.metadata_version(), writer.metadata_version()], [Some(first); 2]);
+    set(&mut writer, "a", "2");
+    assert_eq!(writer.metadata_version(), None, "it reads its own change");
+
+    writer.commit().await.unwrap();
+    assert_eq!(early.metadata_version(), None, "its snapshot is older than the last change");
+    early.refresh().await.unwrap();
+    assert!(early.metadata_version().is_some_and(|version| version != first));
+}

@@ -60,13 +60,13 @@ use std::{
     cell::{Cell, Ref, RefCell, RefMut},
     collections::{BTreeMap, BTreeSet},
     rc::Rc,
-    sync::{Arc, Weak},
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
 use core_types::{ReadTier, RoleId};
 use kv::{KvTransaction, LockMode};
-use runtime::{Clock, compute::ComputeQueue, request_memory, sync::Mutex};
+use runtime::{Clock, Entropy, compute::ComputeQueue, request_memory, sync::Mutex};
 use sql_functions::ResolvedFunction;
 use sql_syntax::ast::{Expr, SchemaStatement};
 use sql_types::{
@@ -161,8 +161,9 @@ pub(crate) fn refuse_waits(_: &KvTransaction, wait: &Wait) -> RunResult<bool> {
 
 /// Holds the state that the writes of one transaction share.
 pub(crate) struct WriterState {
-    /// A random number, which makes the transaction's row ids and reference keys unique.
-    id: u64,
+    /// Draws the [id](WriterState::id) at its first use, because most queries need none.
+    id: OnceLock<u64>,
+    entropy: Entropy,
     row_ids: RowIds,
     /// The storage that this transaction has created. Nobody else can see its rows, so they need no locks.
     created: BTreeSet<StorageId>,
@@ -188,10 +189,10 @@ pub(crate) struct WriterState {
 
 impl WriterState {
     pub(crate) fn new(state: &SessionState, memory: &QueryMemory) -> WriterState {
-        let id = state.entropy.id();
         WriterState {
-            id,
-            row_ids: RowIds::new(id),
+            id: OnceLock::new(),
+            entropy: state.entropy.clone(),
+            row_ids: RowIds::default(),
             created: BTreeSet::new(),
             row_changes: BTreeMap::new(),
             dropped: BTreeSet::new(),
@@ -203,6 +204,11 @@ impl WriterState {
             etcd_reads: Mutex::new((EtcdReads::default(), memory.reservation())),
             memory: memory.reservation(),
         }
+    }
+
+    /// Returns a random number, which makes the transaction's row ids and reference keys unique.
+    fn id(&self) -> u64 {
+        *self.id.get_or_init(|| self.entropy.id())
     }
 }
 
@@ -756,7 +762,7 @@ impl<'a> Executor<'a> {
     }
 
     fn key_set(&self) -> KeySet {
-        KeySet::new(self.writer().id, &self.services.memory)
+        KeySet::new(self.writer().id(), &self.services.memory)
     }
 
     fn is_serializable(&self) -> bool {

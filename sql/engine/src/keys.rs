@@ -3,6 +3,7 @@
 //! ```text
 //! 0 name                               a database
 //! 1 0 ..                               the fences of lost locks
+//! 1 0x3fff database OID                marks a table whose readers `LOCK TABLE` has kept out
 //! 1 database                           the version of its schema
 //! 1 database OID                       the definition of a namespace, table, sequence, type or function
 //! 3 key of a definition, transaction   never has a value; deleted by a transaction that begins to use the definition
@@ -15,7 +16,7 @@
 //! 10 key                               a record of a protocol, such as an instance of Spanner
 //! 11 random number                     never has a value; the fence of a transaction whose commit timestamp is needed
 //! 12 database transaction number text   never has a value; a notification, which listeners read from the history
-//! 13 database kind OID                 a lock; see `users_key`. A value marks a table whose readers `LOCK TABLE` has kept out
+//! 13 database kind OID                 never has a value; a lock, see `users_key`
 //! 16 storage  primary key or row id    a row: all its values
 //! 16 storage  values [row's key]       an index entry; see `index_entries.rs`
 //! 16 storage                           the current number of a sequence
@@ -38,6 +39,8 @@ pub(crate) const DATABASES: [u8; 1] = [0];
 const SCHEMA: u8 = 1;
 /// See [`kv::Settings::lock_fence`]. No database has the OID 0.
 pub(crate) const LOCK_FENCE: &[u8] = &[SCHEMA, 0, 0, 0, 0];
+/// The prefix of each [`lock_mark_key`]. No database has this OID.
+const LOCK_MARKS: [u8; 5] = [SCHEMA, 0, 0, 0x3f, 0xff];
 const USE: u8 = 3;
 pub(crate) const NEXT_DATABASE_OID: [u8; 1] = [4];
 
@@ -212,6 +215,11 @@ pub(crate) fn record_key(name: &str) -> Vec<u8> {
 /// Returns the name of the record that exists while a protocol protects a database from being dropped.
 pub(crate) fn protection_record(database: &str) -> String {
     format!("protected/{database}")
+}
+
+/// Returns the key that makes all queries of a table take the lock of its [readers](Users::Readers).
+pub(crate) fn lock_mark_key(database: u32, oid: u32) -> Vec<u8> {
+    [&LOCK_MARKS[..], &database.to_be_bytes(), &oid.to_be_bytes()].concat()
 }
 
 /// Returns the key of a lock that all these users share. Whoever needs them gone locks it exclusively.

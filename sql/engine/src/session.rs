@@ -20,6 +20,7 @@ mod etcd_commit;
 mod host;
 mod index_build;
 mod key_operations;
+mod known_metadata;
 mod locks;
 mod monitoring;
 mod notifications;
@@ -190,6 +191,7 @@ pub struct SqlSession {
     /// `true` if the transaction of the last commit had changes.
     has_committed_changes: bool,
     seen: staleness::SeenData,
+    metadata: known_metadata::KnownMetadata,
     presence: presence::Presence,
     /// Accounts for the variables, with the earlier values that a rollback or a report needs.
     variables_memory: MemoryReservation,
@@ -361,6 +363,7 @@ impl SqlEngine {
             subscription: None,
             termination,
             reported: None,
+            metadata: Default::default(),
             presence: Default::default(),
         };
         session.enter_database().await?;

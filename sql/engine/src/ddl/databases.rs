@@ -14,7 +14,7 @@ use crate::{
     access::{Access, Privilege},
     executor::Executor,
     interruption::RunResult,
-    keys::{NEXT_DATABASE_OID, Users, protection_record, record_key, users_key},
+    keys::{NEXT_DATABASE_OID, Users, lock_mark_key, protection_record, record_key, users_key},
     large_objects::large_object_storages,
     schema::{Database, Namespace, PUBLIC, Sequence},
     schema_store::{
@@ -132,7 +132,7 @@ pub(super) fn drop_database(
 
     let schema = load_schema(&executor.transaction(), &database, executor.tier)?;
     for oid in schema.tables.keys() {
-        executor.transaction_mut().delete(users_key(database.oid, Users::Readers(*oid)))?;
+        executor.transaction_mut().delete(lock_mark_key(database.oid, *oid))?;
     }
     for storage in storages(&schema)
         .chain([Sequence::of_transactions(database.oid).storage])

@@ -36,7 +36,7 @@ fn refusal(message: String) -> SqlError {
 
 impl WriterState {
     fn placeholder_micros(&self) -> i64 {
-        FIRST_PLACEHOLDER + (self.id >> 8).cast_signed()
+        FIRST_PLACEHOLDER + (self.id() >> 8).cast_signed()
     }
 
     /// Returns the value that stands for the commit timestamp of this transaction.

@@ -128,7 +128,7 @@ impl Executor<'_> {
     /// Stores the record of an object.
     /// Each change writes this record, so concurrent changes of an object conflict.
     fn store_large_object(&self, oid: u32, object: LargeObject) -> RunResult<()> {
-        let version = object.version.wrapping_add(self.writer().id);
+        let version = object.version.wrapping_add(self.writer().id());
         self.write(self.large_object_key(oid), Some(encode(&LargeObject { version, ..object })?))
     }
 
@@ -222,7 +222,7 @@ impl Executor<'_> {
     /// Returns the key of a descriptor of this transaction.
     /// The key for -1 stores where the search for a free number starts.
     fn descriptor_key(&self, number: i64) -> Vec<u8> {
-        [&DESCRIPTORS[..], &self.writer().id.to_be_bytes(), &number.to_be_bytes()].concat()
+        [&DESCRIPTORS[..], &self.writer().id().to_be_bytes(), &number.to_be_bytes()].concat()
     }
 
     fn open_large_object(&self, oid: u32, mode: i64) -> RunResult<i64> {

@@ -43,7 +43,9 @@ impl Loader<'_, '_> {
             Some((index, key)) => {
                 (key, Some((index, index.positions().map(|at| values[at].clone()).collect())))
             }
-            None => (self.row_ids.next_key(table, &self.executor.state.clock), None),
+            None => {
+                (self.row_ids.next_key(table, self.executor.writer().id(), &self.executor.state.clock), None)
+            }
         };
         for index in table.indexes.iter().filter(|index| index.storage.is_some()) {
             self.add_entry(index, values, &key)?;

@@ -7,7 +7,7 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState};
 use super::{Executor, ReadCheck, frame::Frame, lock_intervals::MAX_ROW_LOCKS};
 use crate::{
     interruption::{LockName, RunResult, Wait, lock_not_available},
-    keys::{Users, advisory_key, definition_key, prefix_range, use_key, users_key},
+    keys::{Users, advisory_key, definition_key, lock_mark_key, prefix_range, use_key, users_key},
     plan::{AdvisoryCall, RowLock},
     schema::is_temporary,
     table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_tables},
@@ -30,12 +30,10 @@ impl Executor<'_> {
         if is_temporary(oid) {
             return Ok(());
         }
-        let key_of = |users| users_key(self.state.schema.database.oid, users);
-        self.effects
-            .borrow_mut()
-            .immediate_locks
-            .push((key_of(Users::TemporaryObjects(oid)), LockMode::AccessExclusive));
-        let mark = key_of(Users::Readers(oid));
+        let database = self.state.schema.database.oid;
+        let users = users_key(database, Users::TemporaryObjects(oid));
+        self.effects.borrow_mut().immediate_locks.push((users, LockMode::AccessExclusive));
+        let mark = lock_mark_key(database, oid);
         let is_marked = is_table && self.transaction().get(&mark, self.tier)?.is_some();
         if is_marked { self.write(mark, None) } else { Ok(()) }
     }
@@ -119,7 +117,7 @@ impl Executor<'_> {
         let key = self.definition_key(oid);
         let Some(mode) = mode else {
             self.protect_definition(oid)?;
-            let id = self.writer().id;
+            let id = self.writer().id();
             return self.write(use_key(&key, &id.to_be_bytes()), None);
         };
         let (from, to) = prefix_range(use_key(&key, &[]));

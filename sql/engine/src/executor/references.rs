@@ -311,7 +311,7 @@ impl Executor<'_> {
         };
         let marker = reference_key(
             &parent_key(parent, key, &key.columns, &row.values)?,
-            &self.writer().id.to_be_bytes(),
+            &self.writer().id().to_be_bytes(),
         );
         if self.writer().created.contains(&home.storage) {
             return Ok(true);

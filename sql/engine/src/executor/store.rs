@@ -26,21 +26,16 @@ use crate::{
 };
 
 /// Makes the keys for the rows of tables without a primary key. Such keys ascend with the time.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct RowIds {
-    writer: u64,
     next: u64,
 }
 
 impl RowIds {
-    pub(super) fn new(writer: u64) -> RowIds {
-        RowIds { writer, next: 0 }
-    }
-
-    pub(super) fn next_key(&mut self, table: &Table, clock: &Clock) -> Vec<u8> {
+    pub(super) fn next_key(&mut self, table: &Table, writer: u64, clock: &Clock) -> Vec<u8> {
         let number = self.next.max(clock.wall_micros() << 10);
         self.next = number.wrapping_add(1);
-        [&storage_prefix(table.storage)[..], &number.to_be_bytes(), &self.writer.to_be_bytes()].concat()
+        [&storage_prefix(table.storage)[..], &number.to_be_bytes(), &writer.to_be_bytes()].concat()
     }
 }
 
@@ -142,7 +137,10 @@ impl Executor<'_> {
                 )?;
                 old.key.to_vec()
             }
-            (_, None) => self.writer_mut().row_ids.next_key(table, &self.state.clock),
+            (_, None) => {
+                let id = self.writer().id();
+                self.writer_mut().row_ids.next_key(table, id, &self.state.clock)
+            }
         };
         for index in table.indexes.iter().filter(|index| index.storage.is_some()) {
             let is_same =

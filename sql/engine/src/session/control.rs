@@ -234,7 +234,9 @@ impl SqlSession {
         self.seen.lacks_commit |= self.has_committed_changes;
         let result = match open {
             Some(OpenTransaction { mut transaction, mut writer, .. }) => {
-                transaction.cancel_when(self.commit_cancel_check());
+                if transaction.has_changes() {
+                    transaction.cancel_when(self.commit_cancel_check());
+                }
                 let (summaries, changes) =
                     (std::mem::take(&mut writer.summaries), std::mem::take(&mut writer.row_changes));
                 let dropped = std::mem::take(&mut writer.dropped);
@@ -247,6 +249,7 @@ impl SqlSession {
                         let commit = Box::pin(transaction.commit_timed(fields));
                         RunningCommit::new(commit, &self.services, writer).await.map(Some)
                     }
+                    None if !self.has_committed_changes => Ok(None),
                     None => {
                         RunningCommit::new(transaction.commit(), &self.services, writer).await.map(|()| None)
                     }

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use sql_syntax::{Dialect, STEPS_PER_TEXT_BYTE, ast::Statement};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType, TypeTree, count_steps};
 
-use super::{SqlSession, schemas::sees};
+use super::SqlSession;
 use crate::{
     activity::shown_text,
     binder::{bind_statement, bind_with_literals_of},
@@ -261,14 +261,11 @@ impl SqlSession {
 
     /// Returns whether a name may be missing only because the transaction's snapshot is older than a schema change.
     fn has_old_schema(&mut self, error: &SqlError) -> bool {
-        let schema = self.state.schema.clone();
         matches!(error.code, SqlState::UNDEFINED_COLUMN | SqlState::UNDEFINED_TABLE)
             && self.state.dialect == Dialect::Postgresql
             && self.state.variables.isolation() != Isolation::ReadCommitted
             && self.block().has_results
-            && self
-                .transaction()
-                .is_ok_and(|own| own.latest_reader().is_some_and(|latest| !sees(&latest, &schema)))
+            && self.reader_of_newer_schema().is_ok_and(|reader| reader.is_some())
     }
 
     /// Remembers a statement under a name. The statement with the empty name is replaced.

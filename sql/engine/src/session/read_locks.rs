@@ -4,15 +4,14 @@
 //! A query that is alone in its transaction can have no effect that an earlier one could not have. So nobody must wait for it,
 //! and it saves the message to the leader unless the table is marked as one that programs lock.
 
-use core_types::ReadTier;
 use kv::{KvError, LockMode};
 use sql_syntax::Dialect;
 use sql_types::SqlResult;
 
-use super::SqlSession;
+use super::{SqlSession, run::open_transaction};
 use crate::{
     interruption::{read_with, sql_error},
-    keys::{Users, definition_key, users_key},
+    keys::{Users, definition_key, lock_mark_key, users_key},
     plan::{Action, Plan},
     variables::Isolation,
 };
@@ -31,16 +30,11 @@ impl SqlSession {
             return Ok(Vec::new());
         }
         let has_no_effect = is_alone && matches!(plan.action, Action::Select(_)) && !plan.layout.has_calls;
-        let (database, transaction) = (self.state.schema.database.oid, &*self.transaction()?);
+        let (database, transaction) = (&self.state.schema.database, open_transaction(&self.block)?);
+        let may_skip = has_no_effect && plan.layout.rules.is_empty();
         let needs_lock = |oid: &u32| {
-            let key = users_key(database, Users::Readers(*oid));
-            if has_no_effect
-                && plan.layout.rules.is_empty()
-                && matches!(transaction.get(&key, ReadTier::Memory), Ok(None))
-            {
-                return false;
-            }
-            !may_read(transaction, database, *oid)
+            let is_skipped = may_skip && self.metadata.is_unmarked(transaction, database, *oid);
+            !is_skipped && !may_read(transaction, database.oid, *oid)
         };
         Ok(plan.layout.read_tables().filter(needs_lock).collect())
     }
@@ -67,7 +61,7 @@ impl SqlSession {
 
     /// Makes all later queries of a table take its lock. The caller holds that lock, so no other session writes the mark.
     pub(super) async fn mark_as_locked(&mut self, oid: u32) -> SqlResult<()> {
-        let key = users_key(self.state.schema.database.oid, Users::Readers(oid));
+        let key = lock_mark_key(self.state.schema.database.oid, oid);
         let read_key = key.clone();
         let read = move |transaction: &kv::KvTransaction, tier| Ok(transaction.get(&read_key, tier)?);
         let (mut transaction, mark) = read_with(self.client.begin_local(), read).await?;

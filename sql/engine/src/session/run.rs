@@ -18,7 +18,10 @@ use sql_syntax::{Dialect, ast::Statement};
 use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
-    PreparedSql, SqlSession, StatementOutcome, control::OpenTransaction, locks::EarlierLocks, retry::Retry,
+    PreparedSql, SqlSession, StatementOutcome,
+    control::{Block, OpenTransaction},
+    locks::EarlierLocks,
+    retry::Retry,
     streams::RowSource,
 };
 use crate::{
@@ -589,6 +592,11 @@ fn may_depend_on_others(error: &SqlError, job: &Job) -> bool {
         (_, [b'2', b'1'..=b'3', ..]) | (Job::SchemaChange(_), [b'2', b'B', ..] | [b'4', b'2', ..]) => true,
         _ => false,
     }
+}
+
+/// Works like [`SqlSession::transaction`], for callers that also borrow other parts of the session.
+pub(super) fn open_transaction(block: &Option<Block>) -> SqlResult<&KvTransaction> {
+    Ok(&block.as_ref().and_then(|block| block.open.as_ref()).ok_or_else(lost_error)?.transaction)
 }
 
 pub(super) fn lost_error() -> SqlError {

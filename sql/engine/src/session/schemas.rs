@@ -8,7 +8,7 @@ use runtime::request_memory::unmeasured;
 use sql_syntax::Dialect;
 use sql_types::SqlResult;
 
-use super::SqlSession;
+use super::{SqlSession, run::open_transaction};
 use crate::{
     access::Privilege,
     engine::SqlEngine,
@@ -17,17 +17,9 @@ use crate::{
     keys::schema_key,
     privileges::SchemaUpdate,
     schema::DatabaseSchema,
-    schema_store::{load_schema, merge_header, schema_version, temporary_version, with_temporary_objects},
+    schema_store::{load_schema, merge_header, schema_version, with_temporary_objects},
     variables::Isolation,
 };
-
-/// Returns `true` if a read from memory shows that the transaction sees this schema.
-pub(super) fn sees(transaction: &KvTransaction, schema: &DatabaseSchema) -> bool {
-    let version = schema_version(transaction, &schema.database, ReadTier::Memory);
-    version
-        .and_then(|shared| Ok(shared ^ temporary_version(transaction)?))
-        .is_ok_and(|version| version == schema.version)
-}
 
 /// Returns the schema that a transaction sees, without temporary objects. It may still be the `known` one.
 fn shared_schema(
@@ -50,9 +42,8 @@ impl SqlSession {
     pub(super) async fn load_schema(&mut self) -> SqlResult<()> {
         // Each new snapshot comes here.
         self.seen.timestamp = self.transaction()?.snapshot_timestamp().max(self.seen.timestamp);
-        let known = self.state.schema.clone();
-        if !sees(self.transaction()?, &known) {
-            let engine = self.engine.clone();
+        if !self.metadata.sees(open_transaction(&self.block)?, &self.state.schema) {
+            let (engine, known) = (self.engine.clone(), self.state.schema.clone());
             let load = |executor: &Executor<'_>| {
                 let transaction = &*executor.transaction();
                 with_temporary_objects(
@@ -65,8 +56,8 @@ impl SqlSession {
         let may_be_old = (self.state.variables.isolation() != Isolation::ReadCommitted
             || self.block().is_stale)
             && !self.state.rights.is_superuser();
-        let latest = if may_be_old { self.transaction()?.latest_reader() } else { None };
-        if let Some(latest) = latest.filter(|latest| !sees(latest, &self.state.schema)).map(Box::new) {
+        let latest = if may_be_old { self.reader_of_newer_schema()? } else { None };
+        if let Some(latest) = latest {
             Box::pin(self.load_update(&latest)).await?;
         } else if self.state.rights.schema_update.is_some() {
             Arc::make_mut(&mut self.state.rights).schema_update = None;
@@ -76,6 +67,12 @@ impl SqlSession {
             self.state.rights.require_on_database(&self.state.schema.database, Privilege::Connect)?;
         }
         Ok(())
+    }
+
+    /// Returns a reader of this node's latest commits, unless it sees the session's schema too.
+    pub(super) fn reader_of_newer_schema(&mut self) -> SqlResult<Option<Box<KvTransaction>>> {
+        let latest = open_transaction(&self.block)?.latest_reader();
+        Ok(latest.filter(|latest| !self.metadata.sees(latest, &self.state.schema)).map(Box::new))
     }
 
     /// Lets the grants and the policies that `latest` reads replace those of the snapshot.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use sql_syntax::ast::Statement;
 use sql_types::SqlResult;
 
-use super::{SqlSession, schemas::sees};
+use super::SqlSession;
 use crate::{interruption::sql_error, plan::Plan, variables::Isolation};
 
 /// Remembers what the next stale snapshot of a session must contain.
@@ -53,7 +53,7 @@ impl SqlSession {
         }
         self.load_schema().await?;
         // Current grants do not fit an older schema. For example, they would deny a table that was replaced since.
-        if self.transaction()?.latest_reader().is_some_and(|latest| !sees(&latest, &self.state.schema)) {
+        if self.reader_of_newer_schema()?.is_some() {
             self.refresh().await?;
         }
         Ok(())

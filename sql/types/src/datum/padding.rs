@@ -13,7 +13,7 @@ pub fn pad(datum: Datum, modifier: i32) -> Datum {
     match &datum {
         Datum::Array(_) => datum.clone().map_elements(|element| Ok(pad(element, modifier))).unwrap_or(datum),
         _ => match with_spaces(datum, modifier) {
-            Datum::Padded(text, spaces) => Datum::text(format!("{text}{}", " ".repeat(spaces as usize))),
+            Datum::Padded(text, spaces) => Datum::text([&*text, &*" ".repeat(spaces as usize)].concat()),
             other => other,
         },
     }

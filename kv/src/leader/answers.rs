@@ -1,0 +1,88 @@
+//! Answers the calls to the leader of a range, from other nodes and from this one.
+
+use std::sync::atomic::Ordering::SeqCst;
+
+use api::Proposal;
+use bytes::Bytes;
+use core_types::Error;
+
+use crate::{
+    formats::{
+        calls::{Answer, Call},
+        records::RangeId,
+    },
+    leader::{Issued, Leader},
+    local_leader::LocalLeader,
+    reads::{
+        query_answers,
+        snapshot::{Snapshot, read},
+    },
+    split::splitter::Splitter,
+};
+
+impl Leader {
+    pub(super) async fn answer(&self, call: Call, splitter: &Splitter<'_>) -> Result<Answer, Error> {
+        let Leader { link, replica, .. } = self;
+        match call {
+            Call::Snapshot => self.timestamps().snapshot().await,
+            Call::Timestamps(count) => self.timestamps().issue(count).await.map(answer_of),
+            Call::ReadIndex => {
+                Ok(Answer { index: self.read_index(self.epoch().await?).await?, ..Answer::default() })
+            }
+            Call::Stamp { entry, frees_memory, metadata } => {
+                let issue = |count, changes_metadata| self.issue(count, changes_metadata);
+                let verdict = self.stamp(Proposal { frees_memory, ..entry.into() }, metadata, issue).await?;
+                Ok(Answer { timestamp: replica.newest(), index: replica.index(), content: verdict.encode() })
+            }
+            Call::Propose { entry, frees_memory } => Ok(Answer::of(
+                link.propose(replica.id, Proposal { frees_memory, leader_only: true, ..entry.into() })
+                    .await?
+                    .encode(),
+            )),
+            Call::Query { timestamp, query } => self.answer_query(timestamp, query).await,
+            Call::OldestPin => Ok(Answer { timestamp: link.node.oldest_pin(), ..Answer::default() }),
+            Call::Describe => {
+                let leader = link.group_of(replica.id).status().leader.unwrap_or_default();
+                Ok(Answer::of_numbers([replica.progress().bytes, leader.0]))
+            }
+            Call::Split(key) => splitter.request(key).map(|()| Answer::default()),
+        }
+    }
+
+    async fn answer_query(&self, timestamp: u64, query: Bytes) -> Result<Answer, Error> {
+        let replica = self.replica.clone();
+        if replica.readable_until() < timestamp {
+            let latest = self.link.node.latest().max(timestamp);
+            replica.set_readable(latest, self.read_index(self.epoch().await?).await?);
+        }
+        let answer = move |snapshot: Snapshot<'_>| query_answers::answer(snapshot, &replica, &query);
+        Ok(Answer::of(read(&self.link, timestamp, answer).await?))
+    }
+
+    async fn issue(&self, count: u32, changes_metadata: bool) -> Result<Issued, Error> {
+        if self.replica.id == RangeId::FIRST {
+            return self.timestamps().issue_own(count, changes_metadata).await;
+        }
+        let answer = self.link.call(RangeId::FIRST, Call::Timestamps(count)).await?;
+        let [metadata_changed_at] = answer.numbers()?;
+        Ok(Issued { first: answer.timestamp, metadata_changed_at })
+    }
+}
+
+impl LocalLeader for Leader {
+    fn answer_at_once(&self, call: &Call) -> Option<Answer> {
+        match call {
+            Call::Snapshot => self.timestamps().snapshot_at_once(),
+            Call::Timestamps(count) => self.timestamps().issue_at_once(*count).map(answer_of),
+            Call::ReadIndex => {
+                let index = self.read_index_at_once(self.epoch.load(SeqCst))?;
+                Some(Answer { index, ..Answer::default() })
+            }
+            _ => None,
+        }
+    }
+}
+
+fn answer_of(issued: Issued) -> Answer {
+    Answer { timestamp: issued.first, ..Answer::of_numbers([issued.metadata_changed_at]) }
+}
