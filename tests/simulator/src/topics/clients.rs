@@ -154,7 +154,7 @@ impl<N: SimulatedNode> Simulation<N> {
     }
 
     /// Lets a random node compact its replicas.
-    fn free_space_somewhere(&mut self) {
+    pub(crate) fn free_space_somewhere(&mut self) {
         let Some(host) = self.any_running_host().filter(|host| !self.is_paused(*host)) else { return };
         self.touch(host);
         self.topic_on(host).inspect(|(node, _)| node.store().logs.free_space());
