@@ -181,6 +181,7 @@ impl RaftReplica {
             && self.snapshot_transfer.held_snapshots.offered().next().is_none()
             && !self.has_transfers()
             && self.delayed.is_empty()
+            && !self.second_copy.is_slow
             && !membership::is_joint(&self.core.store().conf_state)
             && self.live_members_have(self.core.store().last(), is_live);
         if !idle {

@@ -22,8 +22,9 @@ const LAG_MAX: u64 = 100;
 pub(super) struct SecondCopy {
     /// `true` while the leader does not wait for the learner.
     is_given_up: bool,
-    /// `true` while the learner's disk is slow, and that of the leader is not.
-    is_slow: bool,
+    /// `true` while the learner's disk is slow, and that of the leader is not. The group does not quiesce meanwhile, because
+    /// only a message of the recovered learner makes the leader wait for it again.
+    pub(super) is_slow: bool,
     /// Index of the learner's last entry at the last call of [`RaftReplica::follow_learner`].
     matched: u64,
     /// Number of ticks for which entries have waited without any progress of the learner.
@@ -95,7 +96,10 @@ impl RaftReplica {
     pub(super) fn follow_disk_of_learner(&mut self, cluster: &Cluster) {
         let is_slow = |(learner, _)| cluster.has_slow_disk(learner) && !cluster.has_slow_disk(self.node);
         self.second_copy.is_slow = self.only_learner().is_some_and(is_slow);
-        self.second_copy.is_given_up |= self.second_copy.is_slow;
+        if self.second_copy.is_slow {
+            self.second_copy.is_given_up = true;
+            self.unquiesce();
+        }
     }
 
     /// Stops waiting for a learner that has been silent for too long. Also releases the entries that have waited for a

@@ -77,6 +77,16 @@ fn the_voter_does_not_wait_for_a_learner_while_its_disk_is_slow() {
 }
 
 #[test]
+fn an_idle_voter_waits_for_its_learner_again_when_that_disk_has_recovered() {
+    let mut cluster = pair(6);
+    for slow in [vec![NodeId(2)], Vec::new()] {
+        cluster.node(1).shared().published.publish_slow_disks(slow);
+        cluster.run_ticks(60);
+    }
+    check_waits_for_learner(&mut cluster, 1);
+}
+
+#[test]
 fn a_voter_that_starts_without_its_learner_goes_on_alone() {
     let mut cluster = pair(4);
     (1..=2).for_each(|id| cluster.crash(id));
