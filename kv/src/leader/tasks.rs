@@ -22,7 +22,8 @@ use crate::{
 
 /// Runs all leaders of this node. Never returns.
 pub(crate) async fn run(link: &Arc<GroupLink>) {
-    let (mut leaders, mut has_yielded) = (pin!(follow_replicas(link)), false);
+    let mut leaders = pin!(follow_replicas(link));
+    let mut has_yielded = false;
     poll_fn(|context| {
         // The tasks that are ready may add calls. The entries of all calls then share a sync, whatever their ranges are.
         if link.node.has_several_commits() && !mem::replace(&mut has_yielded, true) {
@@ -58,8 +59,8 @@ async fn follow_replicas(link: &Arc<GroupLink>) {
 }
 
 async fn lead(link: &Arc<GroupLink>, replica: Arc<Replica>) {
-    let (leader, splitter) =
-        (Arc::new(Leader::new(link.clone(), replica.clone())), Splitter::new(link, &replica));
+    let leader = Arc::new(Leader::new(link.clone(), replica.clone()));
+    let splitter = Splitter::new(link, &replica);
     let local: Arc<dyn LocalLeader> = leader.clone();
     *replica.leader.write() = Some(Arc::downgrade(&local));
 

@@ -21,7 +21,8 @@ pub(crate) fn execute(
     completion: Completion<Arc<Cluster>>,
 ) {
     let context = reporter.context.clone();
-    let (own, barrier) = (context.clone(), catalog.clone());
+    let own = context.clone();
+    let barrier = catalog.clone();
     let decide = move |status: Result<NodeStatus, Error>| {
         let command = status.and_then(|status| next_command(&own.published.current()?, &status, change));
         let applied = on_completion(move |result: Result<u64, Error>| {

@@ -45,7 +45,8 @@ pub(crate) fn forget(
     node_status: &NodeStatus,
     id: NodeId,
 ) -> Result<Option<CatalogCommand>, Error> {
-    let (cluster, schema) = (current.cluster(), current.schema());
+    let cluster = current.cluster();
+    let schema = current.schema();
     let state = state_of(cluster, id)?;
     if state == NodeState::Removed {
         return Ok(None);
@@ -70,7 +71,8 @@ pub(crate) fn remove(
     node_status: &NodeStatus,
     id: NodeId,
 ) -> Result<Option<CatalogCommand>, Error> {
-    let (cluster, schema) = (current.cluster(), current.schema());
+    let cluster = current.cluster();
+    let schema = current.schema();
     if is_alive(cluster, node_status, id) || cluster.stores_data_on(schema, id) {
         decommission(current, &[id])
     } else {
@@ -102,7 +104,8 @@ pub(crate) async fn confirmed_status(context: &NodeContext) -> Result<NodeStatus
 
 /// Returns a decommissioned node that has no data any more, if this node leads the catalog.
 fn node_without_data(current: &CurrentCatalog, node_status: &NodeStatus) -> Option<NodeId> {
-    let (cluster, schema) = (current.cluster(), current.schema());
+    let cluster = current.cluster();
+    let schema = current.schema();
     let mut leaving = cluster.nodes.iter().filter(|node| node.state == NodeState::Decommissioning);
     let found = leaving.find(|node| !may_have_data(cluster, schema, node_status, node.id));
     found.filter(|_| node_status.leads_catalog()).map(|node| node.id)
