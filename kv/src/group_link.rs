@@ -215,7 +215,7 @@ impl GroupLink {
         Ok(())
     }
 
-    /// Works like [`GroupLink::make_readable`], but returns `false` if that needs another node or a wait.
+    /// Returns whether `replica` can serve reads at `timestamp` now. It asks only a leader on this node, and never waits.
     pub(crate) fn make_readable_at_once(&self, replica: &Replica, timestamp: u64) -> bool {
         if timestamp <= replica.readable_until() {
             return true;

@@ -145,12 +145,12 @@ impl Leader {
         self.confirm(epoch).await.map(|()| self.replica.index())
     }
 
-    /// Returns whether [`Leader::confirm`] would succeed without waiting.
+    /// Returns whether this node knows, from a lease or as the only voter, that it still leads in `epoch`.
     fn is_confirmed(&self, epoch: u64) -> bool {
         self.link.group_of(self.replica.id).is_current() && self.holds(epoch)
     }
 
-    /// Works like [`Leader::read_index`]. Returns `None` if that would wait or fail.
+    /// Returns the [read index](Leader::read_index) without waiting. Returns `None` while a commit is in flight, or leadership is unconfirmed.
     fn read_index_at_once(&self, epoch: u64) -> Option<u64> {
         // An entry with an unknown outcome ends the epoch before it loses its mark, so the epoch is checked last.
         let has_no_marks = self.marks.lock().open.is_empty();

@@ -60,7 +60,7 @@ pub(crate) struct LocalNode {
     pub(crate) renewal_wanted: Notify,
     /// Lets one task propose an entry that advances the timestamp, while the others wait.
     pub(crate) advance_turn: tokio::sync::Mutex<()>,
-    /// Each running commit has a clone.
+    /// Counts the running commits by its reference count: each of them holds a clone.
     pub(crate) running_commits: Arc<()>,
     /// No change of [metadata](crate::SplitSettings::metadata_end) that this node has applied or stamped is later.
     pub(crate) metadata_changed_at: AtomicU64,

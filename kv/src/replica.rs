@@ -195,7 +195,7 @@ pub(crate) struct Replica {
     /// The leader has confirmed that this replica knows of all commits up to this timestamp.
     readable_until: AtomicU64,
     is_leader: AtomicBool,
-    /// Answers the calls to this replica while it leads. `None` until the background work has begun.
+    /// Lets callers on this node reach the range's leader without a message. `None` until the leader's task has started.
     pub(crate) leader: RwLock<Option<Weak<dyn LocalLeader>>>,
     /// Wakes the tasks that wait for another entry, or another leader.
     pub(crate) advanced: Notify,

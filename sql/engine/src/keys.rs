@@ -3,7 +3,7 @@
 //! ```text
 //! 0 name                               a database
 //! 1 0 ..                               the fences of lost locks
-//! 1 0x3fff database OID                marks a table whose readers `LOCK TABLE` has kept out
+//! 1 0x3fff database OID                flags a table that `LOCK TABLE` has locked exclusively; see `lock_mark_key`
 //! 1 database                           the version of its schema
 //! 1 database OID                       the definition of a namespace, table, sequence, type or function
 //! 3 key of a definition, transaction   never has a value; deleted by a transaction that begins to use the definition
@@ -16,7 +16,7 @@
 //! 10 key                               a record of a protocol, such as an instance of Spanner
 //! 11 random number                     never has a value; the fence of a transaction whose commit timestamp is needed
 //! 12 database transaction number text   never has a value; a notification, which listeners read from the history
-//! 13 database kind OID                 never has a value; a lock, see `users_key`
+//! 13 database kind OID                 never has a value; names a shared lock, see `users_key`
 //! 16 storage  primary key or row id    a row: all its values
 //! 16 storage  values [row's key]       an index entry; see `index_entries.rs`
 //! 16 storage                           the current number of a sequence
@@ -217,7 +217,7 @@ pub(crate) fn protection_record(database: &str) -> String {
     format!("protected/{database}")
 }
 
-/// Returns the key that makes all queries of a table take the lock of its [readers](Users::Readers).
+/// Returns the key of a table's lock flag. An exclusive `LOCK TABLE` sets it, and all later queries then take the [read lock](Users::Readers).
 pub(crate) fn lock_mark_key(database: u32, oid: u32) -> Vec<u8> {
     [&LOCK_MARKS[..], &database.to_be_bytes(), &oid.to_be_bytes()].concat()
 }

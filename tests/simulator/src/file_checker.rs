@@ -18,7 +18,7 @@ impl<N: SimulatedNode> Simulation<N> {
             damaged.len() == 1 && self.predecessors.is_empty() && self.plan.replicates_all_data();
         damaged.into_iter().find_map(|host| {
             let reason = self.unsettled_files_of(host, has_good_copies)?;
-            // Only a replica that has compacted as far can mend batches. A server begins its compactions by a timer.
+            // A repair copies batches only from a replica that has compacted at least as far. Real servers compact on a timer.
             self.free_space_somewhere();
             Some(format!("node {} {reason}", self.hosts[host].id))
         })

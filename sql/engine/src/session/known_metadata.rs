@@ -1,4 +1,4 @@
-//! Remembers what each statement must know about the definitions, so that it reads no key while they stay the same.
+//! Caches the schema version and the table lock flags, so that a statement reads them again only after a definition has changed.
 
 use std::collections::BTreeSet;
 
@@ -11,14 +11,14 @@ use crate::{
     schema_store::{has_changed_schema, schema_version, temporary_version},
 };
 
-/// What a session has read of one [version of the metadata](KvTransaction::metadata_version).
+/// Caches what a session has read from one [version of the metadata](KvTransaction::metadata_version).
 #[derive(Default)]
 pub(super) struct KnownMetadata {
-    /// `None` if the facts hold only for the transaction that has just read them.
+    /// Identifies the metadata that the cached values came from. With `None`, the next lookup discards them.
     version: Option<u64>,
-    /// The version of the permanent objects.
+    /// Caches the version of the database schema, without the temporary objects of the session.
     schema_version: Option<u64>,
-    /// The OIDs of tables that have no [mark](lock_mark_key).
+    /// Lists the OIDs of tables whose [lock flag](lock_mark_key) is not set, so that a lone query needs no table lock.
     unmarked_tables: BTreeSet<u32>,
 }
 
@@ -35,7 +35,7 @@ impl KnownMetadata {
         versions.is_some_and(|(shared, temporary)| shared ^ temporary == schema.version)
     }
 
-    /// Returns `true` if a read from memory shows that `LOCK TABLE` has never kept the readers of this table out.
+    /// Returns `true` if the [lock flag](lock_mark_key) of this table is not set. Returns `false` also if checking it needs the disk.
     pub(super) fn is_unmarked(&mut self, transaction: &KvTransaction, database: &Database, oid: u32) -> bool {
         self.follow(transaction, database);
 
@@ -47,7 +47,7 @@ impl KnownMetadata {
         matches!(read(), Ok(None)) && self.unmarked_tables.insert(oid)
     }
 
-    /// Forgets all facts, unless `transaction` sees the metadata from which they were read.
+    /// Clears the cache, unless `transaction` sees the metadata that filled it.
     fn follow(&mut self, transaction: &KvTransaction, database: &Database) {
         // A transaction keeps its own part of the schema's version outside of the metadata.
         let version = transaction.metadata_version().filter(|_| !has_changed_schema(transaction, database));
