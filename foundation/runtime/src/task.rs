@@ -1,5 +1,7 @@
 //! Async tasks and named threads.
 
+mod rare_event;
+
 use std::{
     cell::Cell,
     future::{self, Future},
@@ -11,6 +13,7 @@ use std::{
 
 pub use tokio::task::JoinHandle;
 
+pub use self::rare_event::rare_event;
 use crate::{
     boxed::{BoxFuture, BoxJob},
     panics::{self, ClientScope},

@@ -4,13 +4,15 @@
 //! accepts more bytes, a response was pushed, the server shuts down, or a deadline has passed. The same task reads and
 //! writes, so an idle connection needs only one small future and no large buffers. With TLS ([`Encryption`]), the task
 //! decrypts received bytes before it passes them to the handler, and encrypts responses before it sends them.
+//!
+//! If the handler has [work](ConnectionHandler::take_work), the task polls that future between reading and sending.
 
 use std::{
     future::{Future, pending, poll_fn},
     io,
-    pin::pin,
+    pin::{Pin, pin},
     sync::Arc,
-    task::Poll,
+    task::{Context, Poll},
     time::Duration,
 };
 
@@ -19,6 +21,7 @@ use core_types::MemoryReservation;
 use runtime::{
     deferred_wakeups,
     net::{ReadHalf, WriteHalf, next_read_size},
+    task::{rare_event, yield_now},
 };
 use tokio::io::{AsyncRead, AsyncReadExt, Interest, Ready};
 
@@ -27,6 +30,7 @@ use ::tls::{ServerChannel, TlsError};
 use crate::{
     ConnectionHandler, ConnectionLimits, MemoryBudget, Outbox, Shutdown,
     connection_quota::{LoginDeadline, LoginFailure},
+    connection_work::ConnectionWork,
     counters::ConnectionMetrics,
     deadline::{Deadline, after, expiry},
     outbox::{CloseState, KEEP, WakeCondition},
@@ -87,7 +91,8 @@ pub(crate) enum Encryption {
 /// Event that wakes the connection's task.
 enum Event {
     Socket(io::Result<Ready>),
-    Outbox,
+    /// The outbox or the handler's work needs the task.
+    Other,
     Drain,
     Login(LoginFailure),
     Late(&'static str),
@@ -118,6 +123,8 @@ pub(crate) struct ConnectionDriver<'a> {
     pub(crate) writer: Option<Arc<WriteHalf>>,
     pub(crate) encryption: Encryption,
     pub(crate) handler: Box<dyn ConnectionHandler>,
+    /// See [`ConnectionHandler::take_work`].
+    pub(crate) work: Option<ConnectionWork>,
     pub(crate) outbox: Arc<Outbox>,
     /// Memory of an incomplete message.
     pub(crate) input_memory: MemoryReservation,
@@ -149,8 +156,9 @@ impl ConnectionDriver<'_> {
     ) -> DisconnectReason {
         let mut buffers = Buffers { input: first, read_size: READ_MIN, ..Buffers::default() };
         let users = self.users;
+        let revoked = pin!(users.revoked());
         runtime::select! {
-            () = users.revoked() => {
+            () = rare_event(revoked) => {
                 self.handler.on_revoked();
                 // The connection ends even if the client reads nothing, or has requests in flight.
                 let _ = self.flush(&mut buffers, &mut None);
@@ -169,7 +177,8 @@ impl ConnectionDriver<'_> {
         let mut login = Some(login);
         let mut stall = None;
         let mut drain = None;
-        let mut closing = pin!(shutdown.wait());
+        let closing = pin!(shutdown.wait());
+        let mut closing = rare_event(closing);
         if !buffers.input.is_empty() {
             self.process_input(buffers)?;
         }
@@ -178,17 +187,24 @@ impl ConnectionDriver<'_> {
             drain = Some(after(self.limits.drain_timeout_ms));
         }
         loop {
+            if let Some(work) = &mut self.work {
+                work.run().await;
+                if self.outbox.unsent() > 0 {
+                    work.let_others_run().await;
+                }
+            }
             self.flush(buffers, &mut stall)?;
             if self.handler.has_unread_requests() && !self.handler.is_full() && !self.outbox.is_closed() {
                 self.process_input(buffers)?;
                 continue;
             }
             let blocked = self.is_blocked(buffers);
-            match self.outbox.end() {
+            let (close_state, unsent) = self.outbox.status();
+            match close_state {
                 CloseState::Open => {}
                 // Another thread may have pushed responses and closed the outbox since `flush`. Send these responses
                 // before closing the connection.
-                CloseState::AfterSending if blocked || self.outbox.unsent() > 0 => {}
+                CloseState::AfterSending if blocked || unsent > 0 => {}
                 // Boxed, because every connection's task would otherwise reserve memory for the state of this future.
                 CloseState::AfterSending => return Box::pin(self.close_gracefully()).await,
                 CloseState::Overflow => {
@@ -210,8 +226,8 @@ impl ConnectionDriver<'_> {
                 }
             }
             let reading = drain.is_none()
-                && !self.outbox.is_closed()
-                && self.outbox.unsent() <= self.limits.read_pause_bytes
+                && close_state == CloseState::Open
+                && unsent <= self.limits.read_pause_bytes
                 && !self.handler.is_full();
             if buffers.input.is_empty() {
                 // Free the input buffer, because an idle connection does not need it. Requests in flight that refer to
@@ -225,13 +241,36 @@ impl ConnectionDriver<'_> {
                 false if reading && login.is_none() => WakeCondition::Sending,
                 false => WakeCondition::Pushes,
             };
-            let event = runtime::select! {
-                ready = ready(&self.stream, reading, blocked) => Event::Socket(ready),
-                () = poll_fn(|context| self.outbox.poll(context, wake_condition)) => Event::Outbox,
-                () = &mut closing, if drain.is_none() => Event::Drain,
-                failure = login_failure(&mut login) => Event::Login(failure),
-                () = expiry(&mut stall) => Event::Late("write stalled"),
-                () = expiry(&mut drain) => Event::Late("drain took too long"),
+
+            // The order is fixed. No event starves another, because each round sends, and a deadline ends the connection.
+            let event = {
+                let mut socket = pin!(ready(&self.stream, reading, blocked));
+                let mut failure = pin!(login_failure(&mut login));
+                let (mut stalled, mut drained) = (pin!(expiry(&mut stall)), drain.as_mut());
+                poll_fn(|context| {
+                    let waker = self.work.as_ref().map_or(context.waker(), |work| &work.waker);
+                    let for_socket = &mut Context::from_waker(waker);
+                    let event = if drained.is_none() && Pin::new(&mut closing).poll(context).is_ready() {
+                        Event::Drain
+                    } else if let Poll::Ready(failure) = failure.as_mut().poll(context) {
+                        Event::Login(failure)
+                    } else if stalled.as_mut().poll(context).is_ready() {
+                        Event::Late("write stalled")
+                    } else if drained.as_mut().is_some_and(|it| it.as_mut().poll(context).is_ready()) {
+                        Event::Late("drain took too long")
+                    } else if let Poll::Ready(ready) = socket.as_mut().poll(for_socket) {
+                        Event::Socket(ready)
+                    } else if self.work.as_ref().is_some_and(ConnectionWork::is_due)
+                        || self.outbox.poll(context, wake_condition).is_ready()
+                    {
+                        Event::Other
+                    } else {
+                        self.work.iter_mut().for_each(|work| work.has_slept = true);
+                        return Poll::Pending;
+                    };
+                    Poll::Ready(event)
+                })
+                .await
             };
             self.outbox.mark_awake();
             match event {
@@ -244,11 +283,12 @@ impl ConnectionDriver<'_> {
                         }
                         if !is_open {
                             self.handler.on_end_of_input();
+                            self.work.iter_mut().for_each(|work| work.has_news = true);
                             drain = Some(after(self.limits.drain_timeout_ms));
                         }
                     }
                 }
-                Event::Outbox => {}
+                Event::Other => {}
                 Event::Drain => drain = Some(after(self.limits.drain_timeout_ms)),
                 Event::Login(failure) => return Err(failure.into()),
                 Event::Late(reason) => return Err(DisconnectReason::ClosedByServer(reason)),
@@ -299,7 +339,11 @@ impl ConnectionDriver<'_> {
         let read = match polled {
             Poll::Ready(Ok(0)) => return Ok((0, false)),
             Poll::Ready(read) => read?,
-            Poll::Pending => 0,
+            // The task may have used up Tokio's budget. The socket then stays ready, and only a yield renews the budget.
+            Poll::Pending => {
+                yield_now().await;
+                0
+            }
         };
         self.metrics.received.increment(read as u64);
         buffers.read_size = next_read_size(size, read, READ_MIN..=READ_MAX);
@@ -320,6 +364,7 @@ impl ConnectionDriver<'_> {
     fn process_input(&mut self, buffers: &mut Buffers) -> Result<(), DisconnectReason> {
         // Defer the wake-ups that these messages cause, so that each receiver is woken once for all messages.
         let processed = deferred_wakeups::coalesce_wakeups(|| self.handler.on_data(&mut buffers.input));
+        self.work.iter_mut().for_each(|work| work.has_news = true);
         if let Err(close) = processed {
             tracing::debug!(reason = %close, "the protocol closes the connection");
             self.outbox.close();

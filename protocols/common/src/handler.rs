@@ -5,7 +5,7 @@ use std::{borrow::Cow, fmt, net::SocketAddr, sync::Arc};
 use api::Principal;
 use bytes::{Bytes, BytesMut};
 
-use crate::{MemoryBudget, Outbox};
+use crate::{BoxFuture, MemoryBudget, Outbox};
 
 /// Data and resources that a new connection's handler receives.
 #[derive(Clone)]
@@ -54,6 +54,13 @@ pub trait ConnectionHandler: Send {
     /// ([`ConnectionHandler::is_full`]) may also leave complete messages in `input`, if
     /// [`ConnectionHandler::has_unread_requests`] then returns true.
     fn on_data(&mut self, input: &mut BytesMut) -> Result<(), CloseReason>;
+
+    /// Returns a future that the connection's own task runs until the connection ends. Called once, before all other methods.
+    ///
+    /// The task polls the future after its wake-ups, after each [`ConnectionHandler::on_data`], and at the end of the input.
+    fn take_work(&mut self) -> Option<BoxFuture<()>> {
+        None
+    }
 
     /// Called when the client has closed its sending direction. No further bytes will arrive.
     fn on_end_of_input(&mut self) {}

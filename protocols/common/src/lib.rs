@@ -37,6 +37,7 @@
 mod authenticator;
 mod connection;
 mod connection_quota;
+mod connection_work;
 pub mod cors;
 mod counters;
 mod data_browser;

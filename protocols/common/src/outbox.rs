@@ -341,8 +341,10 @@ impl Outbox {
         self.lock().blocked = true;
     }
 
-    pub(crate) fn end(&self) -> CloseState {
-        self.lock().close_state
+    /// Returns whether the connection must end, and the number of [unsent](Outbox::unsent) bytes at that moment.
+    pub(crate) fn status(&self) -> (CloseState, usize) {
+        let state = self.lock();
+        (state.close_state, state.waiting.len() + state.taken)
     }
 
     /// Completes when the connection's task must act: when responses wait and `wake_condition` includes them, or when

@@ -4,18 +4,24 @@
 //! calls the protocol's [`RequestSplitter`], and puts the requests into the [`Inbox`] of the request task. The request
 //! task writes to the [`Outbox`], and waits for a slow client with [`Outbox::wait_for_room`].
 //!
+//! Both may be [one task](RequestSplitter::SHARES_TASK), which then reads a request, runs it and answers it in one step.
+//!
 //! The request task is dropped when the connection ends. The connection is closed when the request task returns or is
 //! dropped.
 
-use std::{mem, sync::Arc};
+use std::{future::poll_fn, mem, sync::Arc, task::Poll};
 
 use api::Principal;
 use bytes::BytesMut;
 use core_types::MemoryReservation;
 use runtime::sync::{ConnectionMutex, ConnectionMutexGuard};
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::sync::{
+    Notify,
+    mpsc::{self, error::TryRecvError},
+    oneshot,
+};
 
-use crate::{CloseReason, ConnectionContext, ConnectionHandler, MemoryBudget, Outbox};
+use crate::{BoxFuture, CloseReason, ConnectionContext, ConnectionHandler, MemoryBudget, Outbox};
 
 /// Splits the bytes of a client into requests. The connection's own task calls these methods, so they must not block.
 pub trait RequestSplitter: Send + 'static {
@@ -25,6 +31,12 @@ pub trait RequestSplitter: Send + 'static {
     /// True if the request task returns by itself at a shutdown and at the end of the input, perhaps after a last
     /// message. Otherwise, the connection is then closed as soon as no request is in flight.
     const TASK_ENDS_ITSELF: bool = false;
+
+    /// True if the connection's own task also runs the request task. Short requests then cost less, but a long stream of
+    /// bytes is no longer read on one core while it is processed on another.
+    ///
+    /// New requests then call no waker, so each poll of the request task must reach the [`Inbox::receive`] that it awaits.
+    const SHARES_TASK: bool = false;
 
     /// Removes the first request from `input`, and returns it with its memory use in bytes. Returns `None` if the
     /// request is incomplete. The rules for lengths in [`ConnectionHandler::on_data`] apply.
@@ -53,19 +65,31 @@ pub fn spawn_request_task<S: RequestSplitter, F: Future<Output = ()> + Send>(
         outbox: context.outbox.clone(),
         budget: context.budget.clone(),
     });
-    let ((sender, requests), (is_open, closed)) = (mpsc::unbounded_channel(), oneshot::channel());
-    let inbox = Inbox { requests, backlog: backlog.clone() };
+    let (sender, requests) = mpsc::unbounded_channel();
+    let inbox = Inbox { requests, backlog: backlog.clone(), shares_task: S::SHARES_TASK };
     let close = CloseOnDrop(context.outbox.clone());
-    runtime::task::spawn_for_client(async move {
+    let work = async move {
         let _close = close;
-        runtime::select! {
-            () = answer(inbox) => {}
-            _ = closed => {}
-        }
-    });
+        answer(inbox).await;
+    };
+
+    let (is_open, closed) = oneshot::channel();
+    let work: Option<BoxFuture<()>> = if S::SHARES_TASK {
+        Some(Box::pin(work))
+    } else {
+        let work = Box::pin(work);
+        runtime::task::spawn_for_client(async move {
+            runtime::select! {
+                () = work => {}
+                _ = closed => {}
+            }
+        });
+        None
+    };
     Box::new(TaskHandler {
         splitter,
         backlog,
+        work,
         sender: Some(sender),
         has_unread_requests: false,
         has_input_ended: false,
@@ -85,12 +109,24 @@ impl Drop for CloseOnDrop {
 pub struct Inbox<R> {
     requests: mpsc::UnboundedReceiver<(R, RequestGuard)>,
     backlog: Arc<Backlog>,
+    shares_task: bool,
 }
 
 impl<R> Inbox<R> {
     /// Returns the next request, or `None` at the end of the input. Dropping the future loses no request.
     pub async fn receive(&mut self) -> Option<(R, RequestGuard)> {
-        self.requests.recv().await
+        poll_fn(|context| {
+            if !self.shares_task {
+                return self.requests.poll_recv(context);
+            }
+
+            // A wake-up would make the task run a second time for each request.
+            match self.requests.try_recv() {
+                Err(TryRecvError::Empty) => Poll::Pending,
+                received => Poll::Ready(received.ok()),
+            }
+        })
+        .await
     }
 
     /// Makes the connection's own task ask the splitter again for its principal, and whether it is full.
@@ -176,6 +212,8 @@ impl Backlog {
 struct TaskHandler<S: RequestSplitter> {
     splitter: S,
     backlog: Arc<Backlog>,
+    /// The request task, until the connection's own task takes it.
+    work: Option<BoxFuture<()>>,
     /// `None` after the client's last request.
     sender: Option<mpsc::UnboundedSender<(S::Request, RequestGuard)>>,
     has_unread_requests: bool,
@@ -202,6 +240,10 @@ impl<S: RequestSplitter> ConnectionHandler for TaskHandler<S> {
             self.sender = None;
         }
         Ok(())
+    }
+
+    fn take_work(&mut self) -> Option<BoxFuture<()>> {
+        self.work.take()
     }
 
     fn on_end_of_input(&mut self) {

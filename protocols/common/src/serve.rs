@@ -1,6 +1,6 @@
 //! Accepts the connections of a listener and serves them until shutdown.
 
-use std::{net::SocketAddr, pin::pin, sync::Arc, time::Duration};
+use std::{future::poll_fn, net::SocketAddr, pin::pin, sync::Arc, task::Poll, time::Duration};
 
 use api::Authorizer;
 use bytes::BytesMut;
@@ -11,6 +11,7 @@ use crate::{
     ConnectionContext, ConnectionHandler, ConnectionLimits, Outbox, Shutdown, TlsPolicy, TlsUpgrade,
     connection::{ConnectionDriver, DisconnectReason, Encryption},
     connection_quota::{ConnectionPermit, LoginDeadline, PendingLogin},
+    connection_work::{ConnectionWork, ReadyConnections},
     counters::ConnectionMetrics,
     http_server::{BoxFuture, HttpService, run_http_connection},
     listener_context::ListenerContext,
@@ -93,6 +94,7 @@ async fn accept_connections(setup: ListenerSetup, server: Server) {
         protocol,
         connection_permits: Arc::new(Semaphore::new(limits.max_connections as usize)),
         handshake_permits: Semaphore::new(limits.max_tls_handshakes as usize),
+        ready: ReadyConnections::default(),
         tls,
         context: ListenerContext {
             protocol,
@@ -131,6 +133,7 @@ struct Acceptor {
     connection_permits: Arc<Semaphore>,
     /// Permits for simultaneous TLS handshakes.
     handshake_permits: Semaphore,
+    ready: ReadyConnections,
     tls: TlsPolicy,
     server: Server,
 }
@@ -224,17 +227,19 @@ impl Acceptor {
         let budget = self.context.budget.for_connection();
         let outbox = Arc::new(Outbox::new(budget.clone(), limit, pause, direct_writer));
         let users = ConnectionUsers::of_session(self.context.users.clone());
-        let handler = make(ConnectionContext {
+        let mut handler = make(ConnectionContext {
             peer,
             is_encrypted: !matches!(client.encryption, Encryption::Plaintext),
             certificate: client.certificate,
             outbox: outbox.clone(),
             budget: budget.clone(),
         });
+        let task = poll_fn(|context| Poll::Ready(context.waker().clone())).await;
         let mut driver = ConnectionDriver {
             stream,
             writer: Some(writer),
             encryption: client.encryption,
+            work: handler.take_work().map(|work| ConnectionWork::new(work, self.ready.clone(), task)),
             handler,
             outbox,
             input_memory: budget.pool().reserve(0),

@@ -6,6 +6,7 @@
 use std::{pin::pin, sync::Arc, time::Duration};
 
 use protocol_common::{ConnectionContext, ConnectionHandler, Shutdown, spawn_request_task};
+use runtime::task::rare_event;
 use sql::with_statement_threads;
 use sql_types::SqlState;
 use tokio::sync::Notify;
@@ -48,10 +49,15 @@ pub(crate) fn start(context: ConnectionContext, service: Arc<Service>) -> Box<dy
         };
         // The session outlives `end`. Dropping it cancels its statement, whose thread would otherwise send a second error.
         let session = pin!(with_statement_threads(session));
+        let stopped = pin!(async {
+            runtime::select! {
+                () = terminated.notified() => {}
+                () = wait_for_shutdown(shutdown, idle) => {}
+            }
+        });
         runtime::select! {
             _ = session => {}
-            () = terminated.notified() => end(),
-            () = wait_for_shutdown(shutdown, idle) => end(),
+            () = rare_event(stopped) => end(),
         }
     })
 }

@@ -1,4 +1,4 @@
-//! Passes the messages of a client from the task that reads the socket to the task of the session.
+//! Passes the messages of a client from the socket to its session. Both run in the same task.
 //!
 //! The socket is also read while a statement runs, so that the server notices a client that has disconnected. All
 //! complete messages of one read are passed on together, as a batch. Before the login, a batch has one message, and
@@ -52,6 +52,7 @@ impl RequestSplitter for BatchSplitter {
     type Request = Batch;
 
     const TASK_ENDS_ITSELF: bool = true;
+    const SHARES_TASK: bool = true;
 
     fn split(&mut self, input: &mut BytesMut) -> Result<Option<(Batch, usize)>, CloseReason> {
         runtime::panics::inject("postgresql decoder");

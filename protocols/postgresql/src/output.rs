@@ -32,8 +32,13 @@ impl Output {
         if self.buffer.is_empty() {
             return;
         }
-        // Within this scope, the outbox writes to the socket from this thread and wakes no other task.
-        coalesce_wakeups(|| self.outbox.push(&self.buffer));
+        if is_compute_thread() {
+            // Within this scope, the outbox writes to the socket from this thread and wakes no task.
+            coalesce_wakeups(|| self.outbox.push(&self.buffer));
+        } else {
+            // The connection's task, which runs this session, sends the bytes as soon as the session waits.
+            self.outbox.push(&self.buffer);
+        }
         let was_full = self.is_full();
         self.buffer.clear();
         self.buffer.shrink_to(if was_full { 2 * SEND_BYTES } else { IDLE_BYTES });

@@ -207,9 +207,9 @@ fn too_many_unsent_bytes_close_the_connection_and_free_its_memory() {
     outbox.push(b"one answer may be large");
     let mut taken = Vec::new();
     assert!(outbox.take(&mut taken));
-    assert_eq!(outbox.end(), CloseState::Open);
+    assert_eq!(outbox.status().0, CloseState::Open);
     outbox.push(b"another may not follow it");
-    assert_eq!(outbox.end(), CloseState::Overflow);
+    assert_eq!(outbox.status().0, CloseState::Overflow);
     assert_eq!(budget.used(), taken.len(), "only the bytes that the task holds are in use");
     outbox.push(b"more");
     outbox.finish();
@@ -226,7 +226,7 @@ fn a_slow_reader_is_disconnected_when_the_budget_is_exceeded() {
     for outbox in [&quick, &slow] {
         outbox.push(b"4");
     }
-    assert_eq!((quick.end(), slow.end()), (CloseState::Open, CloseState::Overflow));
+    assert_eq!((quick.status().0, slow.status().0), (CloseState::Open, CloseState::Overflow));
 }
 
 #[test]
@@ -248,10 +248,10 @@ fn slow_readers_together_stay_within_the_budget() {
             outbox.push(b"much more than an equal share");
             outbox.push(b"again");
             outbox.drain();
-            assert_eq!(outbox.end(), CloseState::Open);
+            assert_eq!(outbox.status().0, CloseState::Open);
         }
     }
-    assert!(slow.iter().any(|outbox| outbox.end() == CloseState::Overflow));
+    assert!(slow.iter().any(|outbox| outbox.status().0 == CloseState::Overflow));
     drop(outboxes);
     assert_eq!(budget.share(), 1000);
 }

@@ -19,10 +19,12 @@ use crate::{
 };
 
 /// Allows two requests in flight, and counts 10 bytes for each.
-struct ByteSplitter;
+struct ByteSplitter<const SHARES_TASK: bool>;
 
-impl RequestSplitter for ByteSplitter {
+impl<const SHARES_TASK: bool> RequestSplitter for ByteSplitter<SHARES_TASK> {
     type Request = u8;
+
+    const SHARES_TASK: bool = SHARES_TASK;
 
     fn split(&mut self, input: &mut BytesMut) -> Result<Option<(u8, usize)>, CloseReason> {
         Ok(Some((input.get_u8(), 10)))
@@ -51,7 +53,7 @@ fn detached_context() -> ConnectionContext {
 /// Returns both ends, so that a test can do the steps of both tasks in a fixed order.
 async fn handler_and_inbox(context: &ConnectionContext) -> (Box<dyn ConnectionHandler>, Inbox<u8>) {
     let (sender, inbox) = oneshot::channel();
-    let handler = spawn_request_task(context, ByteSplitter, |inbox| {
+    let handler = spawn_request_task(context, ByteSplitter::<false>, |inbox| {
         assert!(sender.send(inbox).is_ok());
         pending()
     });
@@ -62,8 +64,18 @@ fn is_woken(outbox: &Outbox) -> bool {
     outbox.poll(&mut Context::from_waker(Waker::noop()), WakeCondition::Pushes).is_ready()
 }
 
-/// Sends `requests` over a socket, ends the input, and returns all that arrives until the server closes the connection.
+/// Returns the answers to `requests`, which must be the same with one task and with two.
 async fn exchange<F: Future<Output = ()> + Send + 'static>(
+    requests: &[u8],
+    answer: fn(Inbox<u8>, Arc<Outbox>) -> F,
+) -> Vec<u8> {
+    let received = exchange_with::<false, F>(requests, answer).await;
+    assert!(received == exchange_with::<true, F>(requests, answer).await);
+    received
+}
+
+/// Sends `requests` over a socket, ends the input, and returns all that arrives until the server closes the connection.
+async fn exchange_with<const SHARES_TASK: bool, F: Future<Output = ()> + Send + 'static>(
     requests: &[u8],
     answer: fn(Inbox<u8>, Arc<Outbox>) -> F,
 ) -> Vec<u8> {
@@ -71,7 +83,7 @@ async fn exchange<F: Future<Output = ()> + Send + 'static>(
         ConnectionLimits { max_unsent_bytes: 64 << 10, drain_timeout_ms: 600_000, ..Default::default() };
     let make = move |context: ConnectionContext| {
         let outbox = context.outbox.clone();
-        spawn_request_task(&context, ByteSplitter, move |inbox| answer(inbox, outbox))
+        spawn_request_task(&context, ByteSplitter::<SHARES_TASK>, move |inbox| answer(inbox, outbox))
     };
     let server = start("bytes", limits, TlsPolicy::Off, make).await;
     let (mut client, mut received) = (server.connect().await, Vec::new());
@@ -149,6 +161,22 @@ fn a_slow_reader_gets_much_more_than_the_outbox_may_hold() {
     });
 }
 
+#[test]
+fn a_task_that_has_used_up_its_budget_still_reads_further_requests() {
+    run(async {
+        let received = exchange(&[b'a'; 20_000], |mut inbox, outbox| async move {
+            while let Some((request, _guard)) = inbox.receive().await {
+                outbox.push(&[request]);
+                while tokio::task::coop::has_budget_remaining() {
+                    tokio::task::coop::consume_budget().await;
+                }
+            }
+        })
+        .await;
+        assert_eq!(received.len(), 20_000);
+    });
+}
+
 async fn wait_until_closed(outbox: &Outbox) {
     while !outbox.is_closed() {
         runtime::task::yield_now().await;
@@ -161,7 +189,7 @@ fn a_task_that_returns_or_panics_closes_the_connection_after_its_responses() {
         for panics in [false, true] {
             let context = detached_context();
             let outbox = context.outbox.clone();
-            let _handler = spawn_request_task(&context, ByteSplitter, move |_| async move {
+            let _handler = spawn_request_task(&context, ByteSplitter::<false>, move |_| async move {
                 outbox.push(b"bye");
                 assert!(!panics, "injected panic");
             });
@@ -174,7 +202,7 @@ fn a_task_that_returns_or_panics_closes_the_connection_after_its_responses() {
 #[test]
 fn a_task_that_is_dropped_with_its_runtime_closes_the_connection() {
     let (context, mut handler) = (detached_context(), None);
-    run(async { handler = Some(spawn_request_task(&context, ByteSplitter, |_| pending())) });
+    run(async { handler = Some(spawn_request_task(&context, ByteSplitter::<false>, |_| pending())) });
     assert!(context.outbox.is_closed());
 }
 
@@ -183,7 +211,7 @@ fn the_end_of_the_connection_drops_a_waiting_task_and_returns_its_memory() {
     run(async {
         let context = detached_context();
         let (outbox, (report, is_waiting)) = (context.outbox.clone(), oneshot::channel());
-        let mut handler = spawn_request_task(&context, ByteSplitter, |mut inbox| async move {
+        let mut handler = spawn_request_task(&context, ByteSplitter::<false>, |mut inbox| async move {
             let _request = inbox.receive().await;
             outbox.push(b"never read");
             report.send(()).unwrap();
