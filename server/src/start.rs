@@ -98,6 +98,11 @@ pub(crate) fn start(options: StartArgs) -> Result<(), ExitError> {
     metrics::set_global_recorder(metrics)
         .map_err(|_| ExitError::new(ExitReason::Bug, "a metrics recorder is already installed"))?;
     process_metrics::report_start(&clock);
+    // The code of a debug build is several times as large.
+    if !cfg!(debug_assertions) {
+        let _context = runtime.enter();
+        runtime::task::spawn(runtime::use_huge_pages_for_code());
+    }
 
     let memory_bytes = components.memory_disk_bytes as u64;
     let disk = || match options.in_memory {

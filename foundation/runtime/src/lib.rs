@@ -15,6 +15,7 @@ mod allocator;
 mod boxed;
 mod buffer_pool;
 mod clock;
+mod code_pages;
 pub mod compute;
 pub mod deferred_wakeups;
 mod disk;
@@ -47,6 +48,7 @@ pub mod watch {
 pub use allocator::{Allocator, configure_allocator, limit_unused_memory, return_unused_memory};
 pub use buffer_pool::{BufferPool, PooledBuffer};
 pub use clock::{CLOCK_DIFFERENCE_MAX_US, CLOCK_TOLERANCE_US, Clock, ConfirmedTime, ExpiryTime, TimeSource};
+pub use code_pages::use_huge_pages_for_code;
 pub use disk::{
     BACKUP_FOLDER, CrashPoint, DirectoryLock, Disk, DiskError, DiskFault, DiskKeys, DiskOperation, DiskSpace,
     FaultEffect, FaultOccurrence, FaultParseError, File, FileId, KEY_FILES, LOCK_FILE, MasterKey,
