@@ -57,7 +57,7 @@ const PART_BYTES: usize = 1 << 20;
 /// Size below which smaller parts do not help an entry to fit into a log record, in bytes.
 const MIN_PART_BYTES: usize = 256;
 
-/// Number of written keys up to which the committing task itself tests whether their versions are in memory.
+/// Number of written keys up to which the committing task itself reads their versions ahead.
 const MAX_PROBED_KEYS: usize = 128;
 
 /// Maximum pause after an attempt that has met prepared locks, in microseconds.
@@ -137,12 +137,12 @@ impl Footprint {
         Ok(())
     }
 
-    /// Returns whether this node's replicas can read the written keys without the disk.
-    fn are_written_keys_cached(&self, node: &LocalNode) -> bool {
+    /// Lets this node's replicas keep the versions of the written keys. Returns `false` if one of them needs the disk.
+    fn read_written_keys_ahead(&self, node: &LocalNode) -> bool {
         let map = node.replica.map();
         self.changes.writes.in_memory(&[]).all(|(key, _)| {
             let replica = node.replica_of(map.of_key(key, u64::MAX).id);
-            replica.is_none_or(|replica| replica.get(&current_key(key), ReadTier::Memory).is_ok())
+            replica.is_none_or(|replica| replica.get_ahead(&current_key(key), ReadTier::Memory).is_ok())
         })
     }
 
@@ -352,7 +352,7 @@ impl<'a> Committer<'a> {
             return;
         }
         if self.footprint.changes.writes.count_in_memory() > MAX_PROBED_KEYS
-            || !self.footprint.are_written_keys_cached(node)
+            || !self.footprint.read_written_keys_ahead(node)
         {
             let store = node.replica.store();
             let node = node.clone();

@@ -14,7 +14,11 @@ use bytes::Bytes;
 use core_types::Error;
 use futures_util::future::join_all;
 use replicated_state::GroupClient;
-use runtime::{Clock, deferred_wakeups::hold_wakeups, task, time};
+use runtime::{
+    Clock,
+    deferred_wakeups::{HeldWakeups, hold_wakeups},
+    task, time,
+};
 
 use crate::{
     error::{KvError, is_temporary},
@@ -23,6 +27,7 @@ use crate::{
         entry::{Entry, Verdict},
         records::{AttemptId, Decision, RangeId, TransactionId},
     },
+    local_leader::{Announcement, LocalLeader, deposed},
     local_node::{LastSnapshot, LocalNode},
     locks::notes::LockNote,
     replica::Replica,
@@ -126,14 +131,11 @@ impl GroupLink {
 
     /// Sends a call to the leader of `range` once.
     pub(crate) async fn call(&self, range: RangeId, call: Call) -> Result<Answer, Error> {
-        match self.node.replica_of(range).and_then(|replica| self.answer_at_once(&replica, &call)) {
-            Some(answer) => Ok(answer),
-            None => Ok(Answer::decode(&self.send(range, &call).await?)?),
-        }
+        Ok(Answer::decode(&self.send(range, &call).await?)?)
     }
 
-    /// Returns the answer to a call if `replica` leads its range, and need not wait.
-    fn answer_at_once(&self, replica: &Replica, call: &Call) -> Option<Answer> {
+    /// Returns the leader of the range of `replica`, if that is on this node.
+    pub(crate) fn local_leader(&self, replica: &Replica) -> Option<Arc<dyn LocalLeader>> {
         // Calls to a lost range must take the way that refuses them.
         let is_lost = || {
             let group = self.group.range_store().group_of_range(replica.id.0);
@@ -142,9 +144,11 @@ impl GroupLink {
         if !replica.is_leader() || (replica.id != RangeId::FIRST && is_lost()) {
             return None;
         }
+        replica.leader.read().as_ref()?.upgrade()
+    }
 
-        let leader = replica.leader.read().as_ref()?.upgrade()?;
-        leader.answer_at_once(call)
+    fn local_leader_of(&self, range: RangeId) -> Option<Arc<dyn LocalLeader>> {
+        self.local_leader(&*self.node.replica_of(range)?)
     }
 
     /// Sends a call to the leader of `range` until it has an answer.
@@ -169,7 +173,7 @@ impl GroupLink {
                 return Ok(());
             }
         }
-        let timestamp = match self.answer_at_once(&node.replica, &Call::Snapshot) {
+        let timestamp = match self.local_leader(&node.replica).and_then(|leader| leader.snapshot_at_once()) {
             Some(answer) => self.accept_snapshot(&answer),
             None => {
                 let earlier_requests = node.snapshot_requests.load(SeqCst);
@@ -221,10 +225,11 @@ impl GroupLink {
             return true;
         }
 
-        // The answer covers all timestamps that were issued before the question.
+        // Later readers may have later snapshots, so the question is about the latest one.
         let latest = self.node.latest().max(timestamp);
-        if let Some(answer) = self.answer_at_once(replica, &Call::ReadIndex) {
-            replica.set_readable(latest, answer.index);
+        if let Some(answer) = self.local_leader(replica).and_then(|leader| leader.read_index_at_once(latest))
+        {
+            replica.set_readable(answer.timestamp, answer.index);
         }
         timestamp <= replica.readable_until()
     }
@@ -272,21 +277,28 @@ impl GroupLink {
 
     /// Proposes an entry once.
     pub(crate) async fn propose(&self, range: RangeId, proposal: Proposal) -> Result<Verdict, Error> {
-        if range != RangeId::FIRST && !proposal.leader_only {
+        // Only the first range has a replica on each node, which can forward the entry.
+        let needs_leader = range != RangeId::FIRST;
+        if needs_leader && !proposal.leader_only && self.local_leader_of(range).is_none() {
             let Proposal { entry, frees_memory, .. } = proposal;
             return Ok(Verdict::decode(
                 &self.call(range, Call::Propose { entry, frees_memory }).await?.content,
             ));
         }
+
+        let proposal = Proposal { leader_only: proposal.leader_only || needs_leader, ..proposal };
         let submit = || future_of(|done| self.group_of(range).propose(&Principal::Node, proposal, done));
         let (applied, event_loop) = hold_wakeups(submit);
+        self.share_sync(event_loop).await;
+        Ok(Verdict::decode(&applied.await?))
+    }
 
-        // The tasks that are ready may add their entries, so that all share a sync. Nothing waits for a timer or a client.
+    /// Lets the tasks that are ready add their entries before the event loop runs. Nothing waits for a timer or a client.
+    async fn share_sync(&self, event_loop: HeldWakeups) {
         if self.node.has_several_commits() {
             task::yield_now().await;
         }
         drop(event_loop);
-        Ok(Verdict::decode(&applied.await?))
     }
 
     /// Proposes an entry that may get lost, and does not wait.
@@ -348,6 +360,7 @@ impl GroupLink {
         time_us: u64,
         proposal: Proposal,
         metadata: MetadataUse,
+        announcement: Announcement,
     ) -> Result<Verdict, Error> {
         let first = &self.node.replica;
         // A node whose clock is not confirmed gets the time from the leader, if the leader issues timestamps.
@@ -355,6 +368,18 @@ impl GroupLink {
         if range == RangeId::FIRST && has_time && time_us.max(first.newest() + 1) > first.authority().bound {
             return self.propose(range, proposal).await;
         }
+
+        let stamp = || self.local_leader_of(range)?.stamp_at_once(&proposal, metadata, announcement);
+        if let (Some(applied), event_loop) = hold_wakeups(stamp) {
+            self.share_sync(event_loop).await;
+            match Verdict::decode(&applied.await?) {
+                Verdict::Fenced => return Err(deposed()),
+                // The entry has had no effect. The leader's own task repeats it until its timestamp is in order.
+                Verdict::Late => {}
+                verdict => return Ok(verdict),
+            }
+        }
+
         let Proposal { entry, frees_memory, .. } = proposal;
         let Answer { timestamp, index, content } =
             self.call(range, Call::Stamp { entry, frees_memory, metadata }).await?;
@@ -377,7 +402,10 @@ impl GroupLink {
         let time_us = self.node.time_us();
         let proposal = Entry::Outcome { attempt, time_us, checked_at }.freeing();
         let ask = || async {
-            match self.propose_timed(decider, time_us, proposal.clone(), MetadataUse::None).await? {
+            match self
+                .propose_timed(decider, time_us, proposal.clone(), MetadataUse::None, Announcement::AtOnce)
+                .await?
+            {
                 Verdict::Late => Err(Error::busy("the entry needs a timestamp from the leader")),
                 verdict => Ok(verdict),
             }

@@ -10,15 +10,17 @@
 //!
 //! Read [`Leader::stamp`] and [`Leader::read_index`] first, then [`timestamps`]. [`endings`] is the second phase of
 //! two-phase commit. [`answers`] has the calls, and [`tasks`] runs all this for each replica, in a [`task_set`].
+//! [`at_once`] spares callers on the same node that task.
 
 mod answers;
+mod at_once;
 mod endings;
 mod task_set;
 pub(crate) mod tasks;
 mod timestamps;
 
 use std::{
-    collections::BTreeSet,
+    collections::BTreeMap,
     mem,
     pin::pin,
     sync::Arc,
@@ -34,20 +36,22 @@ use tokio::sync::Notify;
 use crate::{
     error::is_refusal,
     formats::{
-        calls::MetadataUse,
+        calls::{Answer, MetadataUse},
         entry::{Entry, Stamp, Verdict},
     },
     group_link::GroupLink,
     leader::timestamps::{TimestampService, TimestampState},
+    local_leader::{Issued, deposed},
     replica::Replica,
     settings::InjectedKvBug,
 };
 
-/// The entries that have begun to get their timestamps, and are not applied yet. Readers wait for them.
+/// The entries that have begun to get their timestamps, and are not applied yet. Readers with later snapshots wait for them.
 #[derive(Default)]
 struct Marks {
     next: u64,
-    open: BTreeSet<u64>,
+    /// The timestamp of each entry, by the number of its mark. It is 0 if it is unknown.
+    open: BTreeMap<u64, u64>,
 }
 
 /// An entry that waits for its timestamp.
@@ -56,13 +60,6 @@ struct Unstamped {
     proposal: Proposal,
     metadata: MetadataUse,
     completion: Completion<Bytes>,
-}
-
-/// Describes consecutive timestamps that the timestamp service has issued.
-pub(crate) struct Issued {
-    pub(crate) first: u64,
-    /// No metadata has changed between this timestamp and `first`.
-    pub(crate) metadata_changed_at: u64,
 }
 
 /// This node as the leader of one range. No future of its methods may be dropped before its end, unless the node stops.
@@ -81,10 +78,6 @@ pub(crate) struct Leader {
     stamp_turn: tokio::sync::Mutex<()>,
 }
 
-pub(crate) fn deposed() -> Error {
-    Error::busy("another node has begun to lead the range")
-}
-
 impl Leader {
     fn new(link: Arc<GroupLink>, replica: Arc<Replica>) -> Leader {
         let (timestamps, epoch, takeover_turn, marks, mark_removed, unstamped, stamp_turn) =
@@ -93,7 +86,7 @@ impl Leader {
     }
 
     fn timestamps(&self) -> TimestampService<'_> {
-        TimestampService { leader: self, state: &self.timestamps }
+        TimestampService { leader: self }
     }
 
     fn holds(&self, epoch: u64) -> bool {
@@ -137,7 +130,7 @@ impl Leader {
         let later = self.marks.lock().next;
         loop {
             let removed = pin!(self.mark_removed.notified());
-            if self.marks.lock().open.first().is_none_or(|first| *first >= later) {
+            if self.marks.lock().open.keys().next().is_none_or(|first| *first >= later) {
                 break;
             }
             removed.await;
@@ -150,11 +143,18 @@ impl Leader {
         self.link.group_of(self.replica.id).is_current() && self.holds(epoch)
     }
 
-    /// Returns the [read index](Leader::read_index) without waiting. Returns `None` while a commit is in flight, or leadership is unconfirmed.
-    fn read_index_at_once(&self, epoch: u64) -> Option<u64> {
+    /// Works like [`Leader::read_index`] without waiting, for the highest timestamp up to `latest` that no entry in flight
+    /// reaches. Returns `None` while such an entry has no known timestamp, or leadership is unconfirmed.
+    fn read_index_until(&self, epoch: u64, latest: u64) -> Option<Answer> {
+        let in_flight = self.marks.lock().open.values().copied().min();
+        let timestamp = in_flight.map_or(Some(latest), |first| Some(first.checked_sub(1)?.min(latest)))?;
+
         // An entry with an unknown outcome ends the epoch before it loses its mark, so the epoch is checked last.
-        let has_no_marks = self.marks.lock().open.is_empty();
-        (has_no_marks && self.is_confirmed(epoch)).then(|| self.replica.index())
+        self.is_confirmed(epoch).then(|| Answer {
+            timestamp,
+            index: self.replica.index(),
+            ..Answer::default()
+        })
     }
 
     /// Gives an entry a timestamp, and proposes it. `issue` gets the number of timestamps, and whether one is for a change
@@ -180,7 +180,19 @@ impl Leader {
                 verdict => break verdict,
             }
         };
-        if verdict.as_ref().is_err_and(|cause| !is_refusal(cause) && cause.kind != ErrorKind::Invalid) {
+        self.end_stamp(epoch, mark, verdict.as_ref().err());
+        verdict
+    }
+
+    fn mark(&self) -> u64 {
+        let Marks { next, open } = &mut *self.marks.lock();
+        open.insert(*next, 0);
+        mem::replace(next, *next + 1)
+    }
+
+    /// Lets the readers go on that wait for an entry of `epoch`, which is applied or has failed.
+    fn end_stamp(&self, epoch: u64, mark: Option<u64>, failure: Option<&Error>) {
+        if failure.is_some_and(|cause| !is_refusal(cause) && cause.kind != ErrorKind::Invalid) {
             // The entry may still be applied. Before the next reader gets an answer, a new epoch must exclude that.
             let _ = self.epoch.compare_exchange(epoch, 0, SeqCst, SeqCst);
         }
@@ -188,13 +200,6 @@ impl Leader {
             self.marks.lock().open.remove(&mark);
         }
         self.mark_removed.notify_waiters();
-        verdict
-    }
-
-    fn mark(&self) -> u64 {
-        let Marks { next, open } = &mut *self.marks.lock();
-        open.insert(*next);
-        mem::replace(next, *next + 1)
     }
 
     /// Proposes all entries that wait, with timestamps from one request.
@@ -209,26 +214,28 @@ impl Leader {
         }
         let changes_metadata = batch.iter().any(|entry| entry.metadata == MetadataUse::Changes);
         let issued = issue(batch.len() as u32, changes_metadata).await;
-        for (number, Unstamped { epoch, proposal, metadata, completion }) in (0..).zip(batch) {
+        for (number, unstamped) in (0..).zip(batch) {
             match &issued {
-                Ok(issued)
-                    if matches!(metadata, MetadataUse::CheckedAt(checked_at) if checked_at < issued.metadata_changed_at)
-                        && !is_injected!(
-                            self.link.node.settings.injected_bug,
-                            InjectedKvBug::IgnoreMetadata
-                        ) =>
-                {
-                    completion.complete(Ok(Verdict::Aborted.encode()));
-                }
-                Ok(Issued { first, .. }) => {
-                    let entry = Stamp { epoch, timestamp: first + number }.before(&proposal.entry);
-                    let stamped = Proposal { entry, leader_only: true, ..proposal };
-                    self.link.group_of(self.replica.id).propose(&Principal::Node, stamped, completion);
-                }
+                Ok(issued) => self.propose_stamped(unstamped, issued, number),
                 Err(cause) => {
-                    completion.complete(Err(Error::busy(format!("there is no timestamp: {}", cause.message))))
+                    let cause = Error::busy(format!("there is no timestamp: {}", cause.message));
+                    unstamped.completion.complete(Err(cause));
                 }
             }
         }
+    }
+
+    /// Proposes an entry with the issued timestamp at position `number`. The caller has the turn for stamps.
+    fn propose_stamped(&self, unstamped: Unstamped, issued: &Issued, number: u64) {
+        let Unstamped { epoch, proposal, metadata, completion } = unstamped;
+        if matches!(metadata, MetadataUse::CheckedAt(checked_at) if checked_at < issued.metadata_changed_at)
+            && !is_injected!(self.link.node.settings.injected_bug, InjectedKvBug::IgnoreMetadata)
+        {
+            return completion.complete(Ok(Verdict::Aborted.encode()));
+        }
+
+        let entry = Stamp { epoch, timestamp: issued.first + number }.before(&proposal.entry);
+        let stamped = Proposal { entry, leader_only: true, ..proposal };
+        self.link.group_of(self.replica.id).propose(&Principal::Node, stamped, completion);
     }
 }

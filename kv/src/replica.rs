@@ -7,13 +7,14 @@
 //! For example, a reader at 15 finds that the current version of its key is from 20. It then takes the first version
 //! that was replaced after 15. If the horizon has passed 15 by then, the read fails as too old.
 //!
-//! Read [`Update`] and [`Replica::publish`] first, then [`versions`]. [`unwritten`], [`window`] and [`resident`] are
-//! the parts in memory. [`prepared`] belongs to two-phase commit, [`intents`] and [`intent_state`] to large commits,
-//! and [`watch`] to splits.
+//! Read [`Update`] and [`Replica::publish`] first, then [`versions`]. [`unwritten`], [`window`], [`resident`] and
+//! [`read_ahead`] are the parts in memory. [`prepared`] belongs to two-phase commit, [`intents`] and [`intent_state`] to
+//! large commits, and [`watch`] to splits.
 
 pub(crate) mod intent_state;
 mod intents;
 pub(crate) mod prepared;
+mod read_ahead;
 mod resident;
 mod unwritten;
 pub(crate) mod versions;
@@ -33,21 +34,21 @@ use std::{
 use api::{EmptyStateStore, ReadError, ReadTier, StateChanges, StateIterator, StateStore};
 use bytes::Bytes;
 use core_types::{Deletions, Error, ScanDirection, is_injected};
-use runtime::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
+use runtime::sync::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tokio::sync::Notify;
 
 use crate::{
     error::KvError,
     formats::records::{
-        AttemptId, Authority, BOUNDARIES, BOUNDS_KEY, DECISIONS, Decision, HistoryRecord, INTENT_STATES,
-        PROGRESS_KEY, Progress, QueueBounds, QueuePosition, RangeId, Version, current_key, history_key,
-        queue_key, shortened,
+        AttemptId, Authority, BOUNDARIES, BOUNDS_KEY, CURRENT, DECISIONS, Decision, HistoryRecord,
+        INTENT_STATES, PROGRESS_KEY, Progress, QueueBounds, QueuePosition, RangeId, Version, current_key,
+        history_key, queue_key, shortened,
     },
     local_leader::LocalLeader,
     ranges::{Range, RangeMap},
     replica::{
-        intent_state::Intents, prepared::Prepared, resident::Resident, unwritten::Unwritten, watch::Watch,
-        window::ConflictWindow,
+        intent_state::Intents, prepared::Prepared, read_ahead::ReadAhead, resident::Resident,
+        unwritten::Unwritten, watch::Watch, window::ConflictWindow,
     },
     settings::{InjectedKvBug, Settings},
 };
@@ -174,6 +175,8 @@ fn set_all<K: Ord, V>(map: &mut BTreeMap<K, V>, changes: impl IntoIterator<Item 
 struct State {
     store: Arc<dyn StateStore>,
     unwritten: Unwritten,
+    /// Has its own lock, because readers add to it.
+    read_ahead: Mutex<ReadAhead>,
     window: ConflictWindow,
     resident: Resident,
     authority: Authority,
@@ -201,8 +204,8 @@ pub(crate) struct Replica {
     pub(crate) advanced: Notify,
     /// Wakes the one task that reads the queues.
     pub(crate) queues_changed: Notify,
-    /// Wakes the one task that waits for the first prepared part.
-    pub(crate) prepared_changed: Notify,
+    /// Wakes the tasks that end transactions, when a prepared part, a decision or the leader changes.
+    pub(crate) endings_changed: Notify,
     /// Lets one reader ask the leader while the others wait for that answer.
     pub(crate) read_turn: tokio::sync::Mutex<()>,
     /// `true` if a transaction has read this replica since the last renewal of the snapshot for stale reads.
@@ -213,10 +216,11 @@ impl Replica {
     pub(crate) fn new(id: RangeId) -> Replica {
         let store = Arc::new(EmptyStateStore);
         let window = ConflictWindow::new(id, 0, 0);
-        let (unwritten, resident, authority, bytes, watch) = Default::default();
-        let state = RwLock::new(State { store, unwritten, window, resident, authority, bytes, watch });
+        let (unwritten, read_ahead, resident, authority, bytes, watch) = Default::default();
+        let state =
+            RwLock::new(State { store, unwritten, read_ahead, window, resident, authority, bytes, watch });
         let (newest, horizon, index, has_prepared, has_splits, readable_until) = Default::default();
-        let (is_leader, advanced, queues_changed, prepared_changed, read_turn) = Default::default();
+        let (is_leader, advanced, queues_changed, endings_changed, read_turn) = Default::default();
         Replica {
             id,
             state,
@@ -230,7 +234,7 @@ impl Replica {
             leader: RwLock::default(),
             advanced,
             queues_changed,
-            prepared_changed,
+            endings_changed,
             read_turn,
             was_read: AtomicBool::new(false),
         }
@@ -325,6 +329,7 @@ impl Replica {
     pub(crate) fn set_leader(&self, is_leader: bool) {
         self.is_leader.store(is_leader, SeqCst);
         self.advanced.notify_waiters();
+        self.endings_changed.notify_waiters();
         self.queues_changed.notify_one();
     }
 
@@ -415,17 +420,52 @@ impl Replica {
         store.get(key, tier)
     }
 
-    /// Returns the record of each key, and may wait for the disk. Many keys should ascend.
-    pub(crate) fn get_many(&self, keys: &[Vec<u8>]) -> Result<Vec<Option<Bytes>>, ReadError> {
-        if keys.len() < MANY_KEYS {
-            return keys.iter().map(|key| self.get(key, ReadTier::Disk)).collect();
-        }
+    /// Works like [`Replica::get`], and [keeps](read_ahead) the record for the entry that will replace it.
+    pub(crate) fn get_ahead(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, ReadError> {
+        assert_eq!(key[0], CURRENT, "updates forget only the kept records of this kind");
         let state = self.read();
-        let unwritten = Vec::from_iter(keys.iter().map(|key| state.unwritten.get(key).cloned()));
-        let store = state.store.clone();
+        if let Some(record) = state.read_ahead.lock().get(key) {
+            return Ok(record);
+        }
+        let index = self.index();
         drop(state);
-        let stored = store.get_many(&Vec::from_iter(keys.iter().map(Vec::as_slice)))?;
-        Ok(unwritten.into_iter().zip(stored).map(|(newer, stored)| newer.unwrap_or(stored)).collect())
+        let record = self.get(key, tier)?;
+
+        // An entry that was applied meanwhile may have changed the record. One index always stands for the same state.
+        let state = self.read();
+        if self.index() == index {
+            state.read_ahead.lock().keep(key, record.as_deref());
+        }
+        Ok(record)
+    }
+
+    /// Returns the record of each key, and may wait for the disk. No entry may be applied meanwhile. Many keys should ascend.
+    pub(crate) fn get_many(&self, keys: &[Vec<u8>]) -> Result<Vec<Option<Bytes>>, ReadError> {
+        let state = self.read();
+        let read_ahead = state.read_ahead.lock();
+        let in_memory = |key: &Vec<u8>| state.unwritten.get(key).cloned().or_else(|| read_ahead.get(key));
+        let known = Vec::from_iter(keys.iter().map(in_memory));
+        let store = state.store.clone();
+        drop(read_ahead);
+        drop(state);
+        debug_assert!(
+            keys.iter().zip(&known).all(|(key, known)| known.as_ref().is_none_or(|known| self
+                .get(key, ReadTier::Disk)
+                .ok()
+                .is_none_or(|stored| stored == *known))),
+            "a record that was read ahead equals the stored one"
+        );
+
+        let missing = keys.iter().zip(&known).filter(|(_, known)| known.is_none());
+        let missing = Vec::from_iter(missing.map(|(key, _)| &key[..]));
+        let stored = match missing.len() {
+            ..MANY_KEYS => missing.iter().map(|key| store.get(key, ReadTier::Disk)).collect(),
+            _ => store.get_many(&missing),
+        };
+        let mut stored = stored?.into_iter();
+        let or_stored =
+            |known: Option<_>| known.or_else(|| stored.next()).expect("each missing key was read");
+        Ok(known.into_iter().map(or_stored).collect())
     }
 
     /// Returns the records with `from <= key < to`. After an error, the caller must not read on.
@@ -533,6 +573,7 @@ impl Replica {
 
     /// Makes the effect of an entry visible.
     pub(crate) fn publish(&self, update: Update) {
+        let changes_endings = update.prepared.is_some() || !update.decisions.is_empty();
         let mut state = self.write();
         if update.horizon > self.horizon() {
             assert!(update.horizon <= self.newest(), "garbage collection keeps the newest snapshot");
@@ -544,6 +585,12 @@ impl Replica {
             state.window.advance(update.horizon);
         }
         state.watch.take_if(|watch| !update.records.iter().all(|(key, _)| watch.add(key)));
+        let read_ahead = state.read_ahead.get_mut();
+        update
+            .records
+            .iter()
+            .filter(|(key, _)| key[0] == CURRENT)
+            .for_each(|(key, _)| read_ahead.forget(key));
         state.unwritten.set_all(update.records);
         state.bytes = state.bytes.saturating_add_signed(update.added_bytes);
         let Resident { queues, prepared, decisions, bounds, map } = &mut state.resident;
@@ -564,9 +611,6 @@ impl Replica {
             "a decision never changes, unless it is pending"
         );
         set_all(decisions, update.decisions);
-        if update.prepared.is_some() {
-            self.prepared_changed.notify_one();
-        }
         set_all(prepared, update.prepared);
         self.has_prepared.store(!prepared.is_empty(), SeqCst);
         debug_assert!(
@@ -588,6 +632,9 @@ impl Replica {
         self.index.fetch_add(1, SeqCst);
         drop(state);
         self.advanced.notify_waiters();
+        if changes_endings {
+            self.endings_changed.notify_waiters();
+        }
     }
 
     /// Passes the records of all updates since the last call to the cluster, with the progress if it is new.
@@ -598,6 +645,12 @@ impl Replica {
         self.read().unwritten.write(changes);
         let written = self.write().unwritten.finish_batch();
         drop(written);
+    }
+
+    /// Frees the records that were read for commits which have not come, and perhaps some whose commits are still to come.
+    pub(crate) fn free_read_ahead(&self) {
+        let kept = mem::take(&mut *self.read().read_ahead.lock());
+        drop(kept);
     }
 
     /// Frees the last batch if the store has written it. Otherwise a large commit would stay in memory until
@@ -637,6 +690,7 @@ impl Replica {
             State {
                 store,
                 unwritten: Unwritten::default(),
+                read_ahead: Mutex::default(),
                 window,
                 resident,
                 authority,
@@ -649,14 +703,17 @@ impl Replica {
         self.index.store(progress.index, SeqCst);
         drop((state, replaced));
         self.advanced.notify_waiters();
+        self.endings_changed.notify_waiters();
         Ok(())
     }
 
-    /// Returns the memory use of the window and the prepared parts. The unwritten records are left out, because the store soon holds
+    /// Returns the memory use of the window, the kept records and the prepared parts. The unwritten records are left out, because the store soon holds
     /// and counts them.
     pub(crate) fn memory_bytes(&self) -> usize {
         let state = self.read();
+        let read_ahead_bytes = state.read_ahead.lock().memory_bytes();
         state.window.memory_bytes()
+            + read_ahead_bytes
             + state.watch.as_ref().map_or(0, |watch| watch.memory_bytes)
             + state.resident.prepared.values().map(|part| part.memory_bytes()).sum::<usize>()
     }

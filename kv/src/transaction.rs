@@ -189,13 +189,22 @@ impl KvTransaction {
     /// `WouldBlock` with `ReadTier::Memory`, or if there are several ranges. `SnapshotTooOld` if garbage collection has
     /// passed the snapshot. The errors of [`KvTransaction::fetch_missing`].
     pub fn get(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, KvError> {
+        self.get_from(self.snapshot(tier), key)
+    }
+
+    /// Works like [`KvTransaction::get`] for a key that the caller will probably write. The commit then need not read it again.
+    pub fn get_for_update(&self, key: &[u8], tier: ReadTier) -> Result<Option<Bytes>, KvError> {
+        self.get_from(Snapshot { is_for_update: true, ..self.snapshot(tier) }, key)
+    }
+
+    fn get_from(&self, snapshot: Snapshot<'_>, key: &[u8]) -> Result<Option<Bytes>, KvError> {
         if is_private(key) {
             return Ok(self.private.get(key));
         }
         let changes = &self.footprint.changes;
         match changes.new_prefix_of(key) {
-            Some(prefix) => changes.new_value(prefix, key, tier),
-            None => changes.writes.get(key, tier)?.map_or_else(|| self.snapshot(tier).get(key), Ok),
+            Some(prefix) => changes.new_value(prefix, key, snapshot.tier),
+            None => changes.writes.get(key, snapshot.tier)?.map_or_else(|| snapshot.get(key), Ok),
         }
     }
 

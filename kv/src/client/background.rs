@@ -42,7 +42,10 @@ pub(crate) async fn run(link: &Arc<GroupLink>, is_stopped: impl Fn() -> bool + S
             if tick == 0 {
                 link.renew_locks();
                 link.report_pins();
-                link.node.replicas().iter().for_each(|replica| replica.free_written_batch());
+                for replica in link.node.replicas() {
+                    replica.free_written_batch();
+                    replica.free_read_ahead();
+                }
                 if link.node.settings.splits.is_some() {
                     gauges::publish(&link.node, link.group.range_store());
                 }

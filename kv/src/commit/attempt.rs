@@ -17,6 +17,7 @@ use crate::{
         records::{AttemptId, RangeId, prefix_limit},
     },
     group_link::GroupLink,
+    local_leader::Announcement,
     ranges::{Range, RangeMap},
 };
 
@@ -171,7 +172,10 @@ impl Attempt {
         let had_no_effect = |cause: &Error| {
             is_refusal(cause) || matches!(cause.kind, ErrorKind::Invalid | ErrorKind::PermissionDenied)
         };
-        let mut result = link.propose_timed(decider, self.time_us, proposal, self.metadata).await;
+        let announcement =
+            if self.prepares.is_empty() { Announcement::WithEntry } else { Announcement::AtOnce };
+        let mut result =
+            link.propose_timed(decider, self.time_us, proposal, self.metadata, announcement).await;
         let reason = match &result {
             Ok(Verdict::Late) => "the commit has needed a timestamp from the leader".to_owned(),
             Ok(Verdict::Pending) => "the Raft group of etcd has not decided in time".to_owned(),

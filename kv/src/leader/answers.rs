@@ -1,7 +1,5 @@
 //! Answers the calls to the leader of a range, from other nodes and from this one.
 
-use std::sync::atomic::Ordering::SeqCst;
-
 use api::Proposal;
 use bytes::Bytes;
 use core_types::Error;
@@ -11,8 +9,8 @@ use crate::{
         calls::{Answer, Call},
         records::RangeId,
     },
-    leader::{Issued, Leader},
-    local_leader::LocalLeader,
+    leader::Leader,
+    local_leader::{Announcement, Issued},
     reads::{
         query_answers,
         snapshot::{Snapshot, read},
@@ -63,23 +61,14 @@ impl Leader {
         if self.replica.id == RangeId::FIRST {
             return self.timestamps().issue_own(count, changes_metadata).await;
         }
+        let service = self.link.local_leader(&self.link.node.replica);
+        if let Some(issued) = service.and_then(|it| it.issue_at_once(count, Announcement::AtOnce)) {
+            return Ok(issued);
+        }
+
         let answer = self.link.call(RangeId::FIRST, Call::Timestamps(count)).await?;
         let [metadata_changed_at] = answer.numbers()?;
         Ok(Issued { first: answer.timestamp, metadata_changed_at })
-    }
-}
-
-impl LocalLeader for Leader {
-    fn answer_at_once(&self, call: &Call) -> Option<Answer> {
-        match call {
-            Call::Snapshot => self.timestamps().snapshot_at_once(),
-            Call::Timestamps(count) => self.timestamps().issue_at_once(*count).map(answer_of),
-            Call::ReadIndex => {
-                let index = self.read_index_at_once(self.epoch.load(SeqCst))?;
-                Some(Answer { index, ..Answer::default() })
-            }
-            _ => None,
-        }
     }
 }
 

@@ -13,10 +13,11 @@ use crate::{
     formats::{
         calls::{Call, MetadataUse},
         entry::{Entry, Verdict},
-        records::{AttemptId, Decision, RangeId},
+        records::{AttemptId, Decision},
     },
     group_link::GroupLink,
     leader::task_set::next_of,
+    local_leader::Announcement,
     reads::snapshot::{Snapshot, read},
     replica::{Replica, prepared::Prepared},
 };
@@ -42,7 +43,7 @@ pub(crate) async fn end_transactions(link: &Arc<GroupLink>, replica: &Replica) {
         && replica.prepared().is_empty()
         && replica.decisions(|_, _| true).is_empty()
     {
-        time::timeout(RELEASE_INTERVAL, replica.prepared_changed.notified()).await;
+        time::timeout(RELEASE_INTERVAL, replica.endings_changed.notified()).await;
     }
     let finished = &Mutex::new(BTreeSet::new());
     let prepared = || replica.prepared().into_iter().map(|part| (part.attempt, part)).collect();
@@ -60,7 +61,7 @@ pub(crate) async fn end_transactions(link: &Arc<GroupLink>, replica: &Replica) {
         work_on_each(replica, prepared, |_, part| end_orphan(link, replica, part)),
         work_on_each(replica, unfinished, |attempt, decision| finish(link, attempt, decision, finished)),
         work_on_each(replica, pending, |attempt, decision| resolve(link, replica, attempt, decision)),
-        release(link, replica.id, finished),
+        release(link, replica, finished),
     )
     .await;
 }
@@ -74,13 +75,13 @@ async fn work_on_each<T, F: Future<Output = ()>>(
     let mut tasks = FuturesUnordered::new();
     let mut running = BTreeSet::new();
     loop {
-        let advanced = pin!(replica.advanced.notified());
+        let changed = pin!(replica.endings_changed.notified());
         for (attempt, item) in if replica.is_leader() { list() } else { Vec::new() } {
             if running.insert(attempt) {
                 tasks.push(work(attempt, item).map(move |()| attempt));
             }
         }
-        if let Either::Left((ended, _)) = select(pin!(next_of(&mut tasks)), advanced).await {
+        if let Either::Left((ended, _)) = select(pin!(next_of(&mut tasks)), changed).await {
             running.remove(&ended);
         }
     }
@@ -127,7 +128,7 @@ async fn resolve(link: &GroupLink, replica: &Replica, attempt: AttemptId, decisi
             link.deciding_group.as_ref()?.decide(decision.timestamp, oldest, request).await.ok()?;
         let time_us = link.node.time_us();
         let proposal = Entry::Resolve { attempt, time_us, has_committed }.freeing();
-        link.propose_timed(replica.id, time_us, proposal, MetadataUse::None).await.ok()
+        link.propose_timed(replica.id, time_us, proposal, MetadataUse::None, Announcement::AtOnce).await.ok()
     };
     if resolved.await != Some(Verdict::Done) {
         time::sleep(RESOLVE_PAUSE).await;
@@ -149,13 +150,13 @@ async fn finish(
 }
 
 /// Releases the `finished` decisions at intervals. Never returns.
-async fn release(link: &GroupLink, range: RangeId, finished: &Mutex<BTreeSet<AttemptId>>) {
+async fn release(link: &GroupLink, replica: &Replica, finished: &Mutex<BTreeSet<AttemptId>>) {
     loop {
         time::sleep(RELEASE_INTERVAL).await;
         let attempts = Vec::from_iter(finished.lock().iter().copied());
         let releases = attempts.chunks(RELEASED_PER_ENTRY).map(|part| {
             link.call(
-                range,
+                replica.id,
                 Call::Stamp {
                     entry: Entry::Release(part.to_vec()).encode(),
                     frees_memory: true,
@@ -166,5 +167,8 @@ async fn release(link: &GroupLink, range: RangeId, finished: &Mutex<BTreeSet<Att
         // A decision whose release fails is finished again.
         join_all(releases).await;
         finished.lock().retain(|attempt| attempts.binary_search(attempt).is_err());
+        if !attempts.is_empty() {
+            replica.endings_changed.notify_waiters();
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! Runs a leader for each replica of this node. While its replica leads, it answers calls, ends transactions, and splits the range.
 
-use std::{collections::BTreeMap, future::poll_fn, mem, pin::pin, sync::Arc, task::Poll};
+use std::{collections::BTreeMap, future::poll_fn, pin::pin, sync::Arc};
 
 use api::Completion;
 use bytes::Bytes;
@@ -23,17 +23,9 @@ use crate::{
 /// Runs all leaders of this node. Never returns.
 pub(crate) async fn run(link: &Arc<GroupLink>) {
     let mut leaders = pin!(follow_replicas(link));
-    let mut has_yielded = false;
-    poll_fn(|context| {
-        // The tasks that are ready may add calls. The entries of all calls then share a sync, whatever their ranges are.
-        if link.node.has_several_commits() && !mem::replace(&mut has_yielded, true) {
-            context.waker().wake_by_ref();
-            return Poll::Pending;
-        }
-        has_yielded = false;
-        coalesce_wakeups(|| leaders.as_mut().poll(context))
-    })
-    .await;
+
+    // The entries of all calls that arrive together share a sync, whatever their ranges are.
+    poll_fn(|context| coalesce_wakeups(|| leaders.as_mut().poll(context))).await;
 }
 
 /// Starts the leader tasks of each new replica, and stops those of removed replicas. Never returns.

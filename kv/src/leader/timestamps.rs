@@ -14,7 +14,8 @@ use crate::{
         entry::Entry,
         records::{Authority, RangeId},
     },
-    leader::{Issued, Leader, deposed},
+    leader::Leader,
+    local_leader::{Announcement, Issued, deposed},
 };
 
 /// Distance by which the bound is ahead of the timestamps when it is raised, in microseconds.
@@ -30,14 +31,13 @@ pub(super) struct TimestampState {
 
 pub(super) struct TimestampService<'a> {
     pub(super) leader: &'a Leader,
-    pub(super) state: &'a TimestampState,
 }
 
 impl TimestampService<'_> {
     /// Returns the leader's epoch. In a new one, all timestamps up to the bound count as issued.
     async fn epoch(&self) -> Result<u64, Error> {
         let epoch = self.leader.epoch().await?;
-        let mut last = self.state.last.lock();
+        let mut last = self.leader.timestamps.last.lock();
         let node = &self.leader.link.node;
         if last.0 < epoch {
             let bound = self.bound(epoch)?;
@@ -63,9 +63,9 @@ impl TimestampService<'_> {
 
     /// Works like [`TimestampService::snapshot`]. Returns `None` if that would wait, or would be the first of its epoch.
     pub(crate) fn snapshot_at_once(&self) -> Option<Answer> {
-        let epoch = self.state.last.lock().0;
+        let epoch = self.leader.timestamps.last.lock().0;
         let latest = self.leader.link.node.latest();
-        self.leader.read_index_at_once(epoch)?;
+        self.leader.read_index_until(epoch, latest).filter(|readable| readable.timestamp == latest)?;
         Some(self.snapshot_from(latest))
     }
 
@@ -81,13 +81,20 @@ impl TimestampService<'_> {
         self.take(count, u64::MAX, changes_metadata).map_err(|_| Error::bug("there are no more timestamps"))
     }
 
+    /// Works like [`TimestampService::issue_own`] for one timestamp. Returns `None` if it would be the first of `epoch`.
+    pub(crate) fn issue_own_at_once(&self, epoch: u64, changes_metadata: bool) -> Option<Issued> {
+        let has_begun = self.leader.timestamps.last.lock().0 == epoch;
+        has_begun.then(|| self.take(1, u64::MAX, changes_metadata).ok())?
+    }
+
     /// Returns `count` timestamps for another range.
     pub(crate) async fn issue(&self, count: u32) -> Result<Issued, Error> {
         let epoch = self.epoch().await?;
         self.leader.confirm(epoch).await?;
-        let mut proposed = self.state.bound_turn.lock().await;
+        let mut proposed = self.leader.timestamps.bound_turn.lock().await;
         loop {
-            match self.issue_within(Authority { epoch, bound: self.bound(epoch)? }, count, &mut proposed) {
+            let authority = Authority { epoch, bound: self.bound(epoch)? };
+            match self.issue_within(authority, count, Announcement::AtOnce, &mut proposed) {
                 Ok(issued) => return Ok(issued),
                 Err(needed) => {
                     self.leader
@@ -99,21 +106,30 @@ impl TimestampService<'_> {
     }
 
     /// Works like [`TimestampService::issue`]. Returns `None` if that would wait, or would be the first of its epoch.
-    pub(crate) fn issue_at_once(&self, count: u32) -> Option<Issued> {
-        let epoch = self.state.last.lock().0;
+    pub(crate) fn issue_at_once(&self, count: u32, announcement: Announcement) -> Option<Issued> {
+        let epoch = self.leader.timestamps.last.lock().0;
         if !self.leader.is_confirmed(epoch) {
             return None;
         }
-        let mut proposed = self.state.bound_turn.try_lock().ok()?;
-        self.issue_within(Authority { epoch, bound: self.bound(epoch).ok()? }, count, &mut proposed).ok()
+        let mut proposed = self.leader.timestamps.bound_turn.try_lock().ok()?;
+        let authority = Authority { epoch, bound: self.bound(epoch).ok()? };
+        self.issue_within(authority, count, announcement, &mut proposed).ok()
     }
 
     /// Works like [`TimestampService::take`], and proposes a higher bound before it is needed.
-    fn issue_within(&self, authority: Authority, count: u32, proposed: &mut u64) -> Result<Issued, u64> {
+    fn issue_within(
+        &self,
+        authority: Authority,
+        count: u32,
+        announcement: Announcement,
+        proposed: &mut u64,
+    ) -> Result<Issued, u64> {
         let issued = self.take(count, authority.bound, false)?;
         let last = issued.first + u64::from(count.max(1)) - 1;
         assert!(last <= authority.bound, "the next leader begins at the bound");
-        self.leader.link.node.hear_of(last);
+        if announcement == Announcement::AtOnce {
+            self.leader.link.node.hear_of(last);
+        }
 
         // Otherwise the commits of all ranges would wait for a round of Raft once in each step.
         if last + BOUND_STEP_US / 2 > authority.bound.max(*proposed) {
@@ -126,7 +142,7 @@ impl TimestampService<'_> {
 
     /// Returns `count` new timestamps. If they would exceed `bound`, returns the last one as the error.
     fn take(&self, count: u32, bound: u64, changes_metadata: bool) -> Result<Issued, u64> {
-        let mut last = self.state.last.lock();
+        let mut last = self.leader.timestamps.last.lock();
         let node = &self.leader.link.node;
         let first = node.time_us().max(last.1 + 1).max(node.replica.newest() + 1);
         let end = first + u64::from(count.max(1)) - 1;

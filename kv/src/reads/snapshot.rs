@@ -44,11 +44,13 @@ pub(crate) struct Snapshot<'a> {
     pub(crate) fetcher: &'a Fetcher,
     pub(crate) timestamp: u64,
     pub(crate) tier: ReadTier,
+    /// `true` if the reader will probably write the keys that it gets.
+    pub(crate) is_for_update: bool,
 }
 
 impl Fetcher {
     pub(crate) fn snapshot(&self, timestamp: u64, tier: ReadTier) -> Snapshot<'_> {
-        Snapshot { fetcher: self, timestamp, tier }
+        Snapshot { fetcher: self, timestamp, tier, is_for_update: false }
     }
 }
 
@@ -107,7 +109,7 @@ impl<'a> Snapshot<'a> {
                 return Ok(value);
             }
         }
-        self.versions(replica).get(key)
+        self.versions(replica).get(key, self.is_for_update)
     }
 
     pub(crate) fn scan_in(

@@ -24,11 +24,13 @@ pub(crate) struct Versions {
 }
 
 impl Versions {
-    pub(crate) fn get(self, key: &[u8]) -> Result<Option<Bytes>, KvError> {
+    /// Returns the value of a key. `is_for_update` says that the reader will probably write that key.
+    pub(crate) fn get(self, key: &[u8], is_for_update: bool) -> Result<Option<Bytes>, KvError> {
         if key.len() > MAX_KEY_BYTES {
             return Ok(None);
         }
-        let current = self.replica.get(&current_key(key), self.tier)?;
+        let read = if is_for_update { Replica::get_ahead } else { Replica::get };
+        let current = read(&self.replica, &current_key(key), self.tier)?;
         self.replica.confirm(self.timestamp)?;
         current.map_or(Ok(None), |current| self.visible_value(key, current))
     }
