@@ -44,7 +44,7 @@ impl Client<'_> {
 
     /// Moves to a statement thread if decoding `bytes` is long work. Otherwise lets other clients run now and then.
     pub(crate) async fn choose_thread(&mut self, bytes: usize) -> SqlResult<()> {
-        let supervisor = self.session.supervisor();
+        let supervisor = self.session.borrow_supervisor();
         supervisor.share_worker().await;
         if bytes >= LONG_INPUT_BYTES { supervisor.leave_worker().await } else { Ok(()) }
     }
@@ -152,7 +152,7 @@ impl Client<'_> {
             backend::parameter_status(&mut self.output.buffer, name, &value);
         }
         if matches!(self.session.status(), TransactionStatus::Idle) {
-            self.portals = Portals::default();
+            self.portals.clear();
         }
         backend::ready_for_query(&mut self.output.buffer, self.session.status());
         self.output.send().await;

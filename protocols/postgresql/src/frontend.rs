@@ -161,7 +161,7 @@ pub(crate) struct Bind<'a> {
     pub(crate) portal: &'a str,
     pub(crate) statement: &'a str,
     pub(crate) parameter_formats: Formats,
-    pub(crate) parameters: Vec<Option<&'a [u8]>>,
+    pub(crate) parameters: BoundValues<'a>,
     pub(crate) result_formats: Formats,
 }
 
@@ -172,28 +172,77 @@ pub(crate) enum Object<'a> {
     Portal(&'a str),
 }
 
+/// The values of parameters, which stay in their message.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct BoundValues<'a> {
+    count: usize,
+    /// Has exactly `count` valid values.
+    encoded: &'a [u8],
+}
+
+impl<'a> BoundValues<'a> {
+    fn read(reader: &mut Reader<'a>) -> Result<BoundValues<'a>, Failure> {
+        let count = usize::from(reader.u16()?);
+        let rest = reader.0;
+        for _ in 0..count {
+            reader.value()?;
+        }
+        Ok(BoundValues { count, encoded: &rest[..rest.len() - reader.0.len()] })
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.count
+    }
+
+    /// Lists the values. `None` stands for NULL.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = Option<&'a [u8]>> + use<'a> {
+        let mut reader = Reader(self.encoded);
+        (0..self.count).map_while(move |_| reader.value().ok())
+    }
+}
+
+/// Number of the flags of [`Formats`] that need no allocation.
+const INLINE_FLAGS: usize = u64::BITS as usize;
+
 /// Says which values are binary. No flag means that none is, and a single flag applies to all values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Formats(Vec<bool>);
+pub(crate) struct Formats {
+    count: usize,
+    /// The first flags, from the lowest bit on.
+    first: u64,
+    later: Vec<bool>,
+}
 
 impl Formats {
     fn read(reader: &mut Reader<'_>) -> Result<Formats, Failure> {
-        let is_binary = |reader: &mut Reader<'_>| match reader.u16()? {
-            code @ (0 | 1) => Ok(code == 1),
-            code => Err(Failure::new(
-                SqlState::INVALID_PARAMETER_VALUE,
-                format!("unsupported format code: {code}"),
-            )),
-        };
-        reader.list(is_binary).map(Formats)
+        let mut formats = Formats::default();
+        for _ in 0..reader.u16()? {
+            let code = reader.u16()?;
+            if code > 1 {
+                let message = format!("unsupported format code: {code}");
+                return Err(Failure::new(SqlState::INVALID_PARAMETER_VALUE, message));
+            }
+            formats.push(code == 1);
+        }
+        Ok(formats)
+    }
+
+    fn push(&mut self, is_binary: bool) {
+        if self.count < INLINE_FLAGS {
+            self.first |= u64::from(is_binary) << self.count;
+        } else {
+            self.later.push(is_binary);
+        }
+        self.count += 1;
     }
 
     pub(crate) fn is_binary(&self, index: usize) -> bool {
-        self.0.get(index).or(self.0.first()).is_some_and(|is_binary| *is_binary)
+        let index = if index < self.count { index } else { 0 };
+        if index < INLINE_FLAGS { self.first & (1 << index) != 0 } else { self.later[index - INLINE_FLAGS] }
     }
 
     pub(crate) fn count(&self) -> usize {
-        self.0.len()
+        self.count
     }
 
     pub(crate) fn fits(&self, values: usize) -> bool {
@@ -240,15 +289,16 @@ fn read_bind<'a>(reader: &mut Reader<'a>) -> Result<Bind<'a>, Failure> {
         portal: reader.string()?,
         statement: reader.string()?,
         parameter_formats: Formats::read(reader)?,
-        parameters: reader.list(Reader::value)?,
+        parameters: BoundValues::read(reader)?,
         result_formats: Formats::read(reader)?,
     };
     check_formats(bind)
 }
 
 fn read_call<'a>(reader: &mut Reader<'a>) -> Result<Bind<'a>, Failure> {
-    let (parameter_formats, parameters) = (Formats::read(reader)?, reader.list(Reader::value)?);
-    let result_formats = Formats(vec![reader.u16()? == 1]);
+    let (parameter_formats, parameters) = (Formats::read(reader)?, BoundValues::read(reader)?);
+    let mut result_formats = Formats::default();
+    result_formats.push(reader.u16()? == 1);
     check_formats(Bind { portal: "", statement: "", parameter_formats, parameters, result_formats })
 }
 
@@ -283,6 +333,17 @@ mod tests {
             assert!(message_size(header, true).is_err_and(|failure| failure.is_fatal));
         }
         assert!(first_message_size(b"\0\0\0\x07").is_err() && first_message_size(b"GET ").is_err());
+    }
+
+    #[test]
+    fn bind_keeps_all_its_values_and_formats() {
+        let mut message = b"B....\0\0\0\x01\0\x01\0\x02\xff\xff\xff\xff\0\0\0\x01a\0\x46".to_vec();
+        message.extend((0..70).flat_map(|index| [0, u8::from(index % 3 == 1)]));
+        let Ok(Message::Bind(bind)) = Message::decode(&message) else { panic!("the message is valid") };
+
+        assert_eq!(Vec::from_iter(bind.parameters.iter()), [None, Some(&b"a"[..])]);
+        assert!(bind.parameter_formats.is_binary(1));
+        assert!((0..70).all(|index| bind.result_formats.is_binary(index) == (index % 3 == 1)));
     }
 
     #[test]

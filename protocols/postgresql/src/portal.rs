@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use core_types::MemoryReservation;
-use sql::{PreparedSql, ResultRows, SqlSession};
+use sql::{CommandTag, PreparedSql, ResultRows, SqlSession};
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
 use crate::frontend::Formats;
@@ -26,7 +26,7 @@ pub(crate) enum PortalState {
     /// The statement has begun, and the client may ask for further rows.
     Suspended(ResultRows),
     /// The client has got all rows. A further Execute gets only this tag.
-    Exhausted(String),
+    Exhausted(CommandTag),
     /// The statement has failed, or has run and returns no rows.
     Done,
 }
@@ -45,11 +45,19 @@ impl Portals {
     pub(crate) fn remove_closed(&mut self, session: &mut SqlSession) {
         let transaction_number = session.transaction_number();
         if self.transaction_number != transaction_number {
-            *self = Portals { transaction_number, ..Portals::default() };
+            self.transaction_number = transaction_number;
+            self.clear();
         }
         if let Some(first) = session.take_first_closed_portal() {
             self.unnamed.take_if(|portal| portal.number >= first);
             self.named.retain(|_, portal| portal.number < first);
+        }
+    }
+
+    pub(crate) fn clear(&mut self) {
+        self.unnamed = None;
+        if !self.named.is_empty() {
+            self.named.clear();
         }
     }
 

@@ -55,7 +55,7 @@ pub(crate) use self::{
         bind_index, bind_row_expression, bind_stored, bind_trigger_condition, store_expression,
         store_trigger_condition,
     },
-    expression::column_name,
+    expression::{column_name, number_literal},
     function_bodies::store_statement,
     locals::{LocalType, Locals},
     partitions::{partition_conditions, range_limits},

@@ -7,6 +7,7 @@
 mod accesses;
 mod acting;
 mod aggregates;
+mod attempts;
 mod built_in_triggers;
 mod cached_plan;
 mod change_streams;
@@ -14,6 +15,7 @@ mod commit_timestamps;
 mod copied_rows;
 mod deferred;
 mod duplicates;
+mod effects;
 mod etcd_rows;
 mod exclusions;
 mod facts;
@@ -38,6 +40,7 @@ mod nesting;
 mod partitions;
 mod pending_changes;
 pub(crate) mod prepared_sql;
+mod rare;
 mod recorded_reads;
 mod references;
 mod replay;
@@ -50,72 +53,73 @@ mod sort;
 mod steps;
 mod store;
 mod stored_facts;
+pub(crate) mod templates;
 mod topic_records;
 mod triggers;
 mod type_checks;
 mod window;
 mod window_frames;
+mod writer_state;
 
 use std::{
     cell::{Cell, Ref, RefCell, RefMut},
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     rc::Rc,
-    sync::{Arc, OnceLock, Weak},
-    time::Duration,
+    sync::Arc,
 };
 
 use core_types::{ReadTier, RoleId};
 use kv::{KvTransaction, LockMode};
-use runtime::{Clock, Entropy, compute::ComputeQueue, request_memory, sync::Mutex};
+use runtime::{
+    Clock,
+    compute::ComputeQueue,
+    request_memory::{self, RequestMeter},
+    sync::Mutex,
+};
 use sql_functions::ResolvedFunction;
-use sql_syntax::ast::{Expr, SchemaStatement};
+use sql_syntax::ast::SchemaStatement;
 use sql_types::{
-    BaseType, Datum, SqlError, SqlResult, SqlState, SqlType, count_bytes, count_long_work, count_steps,
-    out_of_query_memory, pad, resolve_user_type,
+    BaseType, Datum, SqlError, SqlResult, SqlState, count_bytes, count_long_work, count_steps,
+    out_of_query_memory, pad,
 };
 
 pub(crate) use self::{
+    attempts::{Attempts, Purpose, TransactionScope},
     cached_plan::{CachedPlan, estimated_memory},
     copied_rows::CopyStep,
     deferred::{DeferredCheck, pending_checks},
+    effects::{Effects, RareEffects},
     exclusions::excluding_operators,
     index_build::{BuildStage, IndexBuild},
     key_reads::BoundRead,
     loader::Loader,
+    rare::Rare,
     references::{find_parent, has_null},
     routines::{RoutineCache, Suspended, compile_function},
+    writer_state::WriterState,
 };
 use self::{
-    etcd_rows::EtcdReads,
     frame::{Flow, Frame},
     key_set::KeySet,
     large_values::{LARGE_BYTES, LargeValues},
-    late_reads::LateReads,
-    lock_intervals::ChangedRows,
-    nesting::{Nesting, RunningStatement},
+    nesting::{Nesting, Shared},
     recorded_reads::{ReadCheck, RecordedReads},
     references::ReferenceQueue,
-    store::RowIds,
     triggers::AfterTriggers,
-    type_checks::BoundDomain,
 };
 use crate::{
     advisory::SessionLocks,
-    constraint_modes::ConstraintModes,
-    exported_snapshots::{Export, ExportedSnapshots},
+    exported_snapshots::ExportedSnapshots,
     injected_bugs::InjectedSqlBug,
-    interruption::{Interruption, LockName, RunResult, Wait},
-    kept_cursors::KeptCursors,
+    interruption::{Interruption, RunResult, Wait},
     limits::{Canceller, QueryMemory, Reservation, StackLimit},
-    notifications::Notification,
     plan::{Action, BoundIndex, Layout, Measurements, Node, Plan, RowLock, Scalar},
     progress::Progress,
     results::{Notice, ResultColumn},
-    role_changes::RoleChanges,
-    schema::{DatabaseSchema, Sequence, StorageId, is_temporary},
-    sequences::{DrawnNumbers, Sequences},
-    spill::{Extent, KeptRows, RowBuffer, SpillSpace},
-    statistics::{RowChanges, Statistics, TableSummary},
+    schema::{StorageId, is_temporary},
+    sequences::Sequences,
+    spill::{KeptRows, RowBuffer, SpillSpace},
+    statistics::Statistics,
     system::SessionState,
 };
 
@@ -127,6 +131,8 @@ const MAX_NOTICES: usize = 10_000;
 /// Holds the handles that all statements of a session use.
 pub(crate) struct Services {
     pub(crate) memory: QueryMemory,
+    /// Measures each piece of work on a worker thread, and is empty between two pieces.
+    pub(crate) short_work_meter: RequestMeter,
     pub(crate) spill: SpillSpace,
     pub(crate) sequences: Arc<Sequences>,
     pub(crate) exported_snapshots: ExportedSnapshots,
@@ -137,7 +143,7 @@ pub(crate) struct Services {
     pub(crate) threads: Arc<ComputeQueue>,
     /// Limits the statements of all sessions that wait on their threads.
     pub(crate) waiting_threads: Arc<ComputeQueue>,
-    pub(crate) advisory_locks: Mutex<SessionLocks>,
+    pub(crate) advisory_locks: Rare<Mutex<SessionLocks>>,
     pub(crate) routines: Mutex<RoutineCache>,
     /// The prepared statements, which functions can run too. The unnamed one has the empty name.
     pub(crate) named_statements: Mutex<BTreeMap<String, prepared_sql::NamedStatement>>,
@@ -150,6 +156,19 @@ pub(crate) struct Services {
     pub(crate) injected_bug: Option<InjectedSqlBug>,
 }
 
+impl Services {
+    /// Calls `body` with the session's advisory locks, unless it has never used one.
+    pub(crate) fn if_advisory_locks<T>(&self, body: impl FnOnce(&mut SessionLocks) -> T) -> Option<T> {
+        let mut locks = self.advisory_locks.get()?.lock();
+        Some(body(&mut locks))
+    }
+
+    /// Returns the position of the transaction's advisory locks, for a later rollback.
+    pub(crate) fn advisory_position(&self) -> usize {
+        self.if_advisory_locks(|locks| locks.position()).unwrap_or(0)
+    }
+}
+
 /// Lets a run wait, and returns `false` if a lock is refused. Returns an [`Interruption`]
 /// instead if this thread cannot wait.
 pub(crate) type Host<'a> = &'a dyn Fn(&KvTransaction, &Wait) -> RunResult<bool>;
@@ -157,59 +176,6 @@ pub(crate) type Host<'a> = &'a dyn Fn(&KvTransaction, &Wait) -> RunResult<bool>;
 /// A [`Host`] for work that never needs to wait.
 pub(crate) fn refuse_waits(_: &KvTransaction, wait: &Wait) -> RunResult<bool> {
     Err(Interruption::NeedsWait(wait.clone()))
-}
-
-/// Holds the state that the writes of one transaction share.
-pub(crate) struct WriterState {
-    /// Draws the [id](WriterState::id) at its first use, because most queries need none.
-    id: OnceLock<u64>,
-    entropy: Entropy,
-    row_ids: RowIds,
-    /// The storage that this transaction has created. Nobody else can see its rows, so they need no locks.
-    created: BTreeSet<StorageId>,
-    /// Counts the changed rows of each table for the statistics, also those that a rollback to a savepoint has undone.
-    pub(crate) row_changes: BTreeMap<StorageId, RowChanges>,
-    /// Lists the dropped storages of tables and indexes. The commit removes their statistics from memory.
-    pub(crate) dropped: BTreeSet<StorageId>,
-    /// The summaries that `ANALYZE` has made. Others get them after the commit.
-    pub(crate) summaries: BTreeMap<StorageId, Arc<TableSummary>>,
-    /// The reads of `etcd.kv`, and their memory.
-    pub(crate) etcd_reads: Mutex<(EtcdReads, Reservation)>,
-    /// The keys of the rows that have had a placeholder for the commit timestamp, by the OID of their table.
-    pub(crate) pending_rows: BTreeMap<u32, BTreeSet<Vec<u8>>>,
-    /// `true` if the transaction locks the keys that it reads.
-    pub(crate) locks_reads: bool,
-    /// The number that `txid_current` has returned.
-    number: Option<i64>,
-    /// The snapshot that the transaction has exported last, with its timestamp.
-    export: Mutex<Option<(u64, Export)>>,
-    /// Accounts for the transaction's changes.
-    memory: Reservation,
-}
-
-impl WriterState {
-    pub(crate) fn new(state: &SessionState, memory: &QueryMemory) -> WriterState {
-        WriterState {
-            id: OnceLock::new(),
-            entropy: state.entropy.clone(),
-            row_ids: RowIds::default(),
-            created: BTreeSet::new(),
-            row_changes: BTreeMap::new(),
-            dropped: BTreeSet::new(),
-            summaries: BTreeMap::new(),
-            pending_rows: BTreeMap::new(),
-            locks_reads: false,
-            number: None,
-            export: Mutex::default(),
-            etcd_reads: Mutex::new((EtcdReads::default(), memory.reservation())),
-            memory: memory.reservation(),
-        }
-    }
-
-    /// Returns a random number, which makes the transaction's row ids and reference keys unique.
-    fn id(&self) -> u64 {
-        *self.id.get_or_init(|| self.entropy.id())
-    }
 }
 
 /// The numbers that a session has got from sequences, for `currval` and `lastval`.
@@ -233,185 +199,6 @@ pub(crate) enum CommitStep {
     TemporaryTables,
     /// Replaces the placeholders of new roles in grants. The map has the role id for each placeholder.
     NewRoles(BTreeMap<RoleId, RoleId>),
-}
-
-/// The input of a statement, and what it keeps from one run to the next.
-#[derive(Default)]
-pub(crate) struct Attempts {
-    pub(crate) parameters: Vec<Datum>,
-    /// The arguments of `EXECUTE`, if they have calls. Each run then computes its parameters from them.
-    pub(crate) arguments: Vec<Expr>,
-    /// The rows of `COPY FROM`: first those in a temporary file, and then those in memory.
-    pub(crate) spilled_input: Vec<Extent>,
-    pub(crate) input: Vec<Vec<Datum>>,
-    /// The step of `CREATE INDEX CONCURRENTLY` that runs instead of the statement.
-    pub(crate) index_build: Option<IndexBuild>,
-    /// Rows that the statement leaves out, because other transactions have locked them.
-    pub(crate) skipped: RefCell<BTreeSet<Vec<u8>>>,
-    /// `true` once an optional lock was refused.
-    pub(crate) was_refused: bool,
-    /// `true` for `EXPLAIN ANALYZE`, which measures each step and keeps no rows.
-    pub(crate) is_measured: bool,
-    /// `true` if a cursor takes the [skipping locks](Plan::skipping_locks) later. Each row then ends with their keys.
-    pub(crate) leaves_locks: bool,
-    /// `true` if a cursor keeps all rows of the query.
-    pub(crate) keeps_rows: bool,
-    /// `true` if this read locks its keys, and the commit checks them at every isolation level.
-    pub(crate) is_exclusive: bool,
-    /// `true` if a `COPY` only checks its table, before its rows arrive. It then fires no triggers.
-    pub(crate) awaits_input: bool,
-    /// `true` if the statement is the only one of its transaction.
-    pub(crate) is_alone: bool,
-    /// `true` if the statement is `CALL` or `DO`, and the only one of its transaction.
-    pub(crate) may_end_transaction: bool,
-    /// The checks that earlier statements of the transaction have deferred.
-    pub(crate) earlier_checks: Weak<Vec<DeferredCheck>>,
-    /// The procedure that goes on instead of the statement.
-    pub(crate) resumed: Option<Box<Suspended>>,
-    /// `true` if the statement has got a lock or has slept since its snapshot was taken.
-    pub(crate) has_new_lock: Cell<bool>,
-    /// `true` if the statement has asked for a new explicit lock since its snapshot: an advisory lock, or one such as `FOR UPDATE`.
-    pub(crate) has_explicit_lock: Cell<bool>,
-    /// `true` after a wait during which there may have been commits that this node does not know.
-    pub(crate) needs_barrier: Cell<bool>,
-    has_topic_barrier: Cell<bool>,
-    /// `true` once this node knows of every commit from before the statement.
-    has_commit_barrier: Cell<bool>,
-    /// The numbers of the storage that earlier runs have created. A function may need numbers of a sequence that it creates.
-    storage_numbers: RefCell<Vec<u64>>,
-    /// `true` once the changes of others have made the statement run again.
-    pub(crate) has_conflicted: bool,
-    refused_advisory_locks: RefCell<BTreeSet<LockName>>,
-    /// `true` once this node has every change of etcd from before the statement.
-    has_etcd_barrier: Cell<bool>,
-    /// The revision at which the statement reads `etcd.kv`.
-    etcd_revision: Cell<Option<i64>>,
-    /// Time for which the runs have slept. A later run does not sleep for it again.
-    slept: Cell<Duration>,
-    /// The value of `slept` when a function last got a new snapshot after a sleep.
-    slept_before_snapshot: Cell<Duration>,
-    has_corrected_clock: bool,
-    /// The first values that each random function has returned. The next run gets them again.
-    random_values: RefCell<BTreeMap<&'static str, Vec<Datum>>>,
-    pub(crate) sequence_values: Arc<SequenceValues>,
-    pub(crate) drawn: RefCell<DrawnNumbers>,
-}
-
-impl Attempts {
-    /// Completes the parameters of users' types, which are read without the schema.
-    pub(crate) fn resolve_user_type(&mut self, types: &[SqlType], state: &SessionState) -> SqlResult<()> {
-        for (value, sql_type) in self.parameters.iter_mut().zip(types) {
-            *value = resolve_user_type(value.clone(), *sql_type, state)?;
-        }
-        Ok(())
-    }
-
-    /// Remembers the outcome of a wait, so that later runs need not wait for it.
-    pub(crate) fn record(&self, wait: Wait, is_granted: bool) {
-        if is_granted && matches!(wait, Wait::Sleep(_) | Wait::Advisory(..)) {
-            self.has_new_lock.set(true);
-            self.needs_barrier.set(true);
-        }
-        match wait {
-            Wait::Sleep(time) => self.slept.set(self.slept.get() + time),
-            Wait::Commits => self.has_commit_barrier.set(true),
-            Wait::Etcd => self.has_etcd_barrier.set(true),
-            Wait::RowLock(key, _) if !is_granted => _ = self.skipped.borrow_mut().insert(key),
-            Wait::Advisory(name, _) if !is_granted => {
-                _ = self.refused_advisory_locks.borrow_mut().insert(name)
-            }
-            Wait::Topics => self.has_topic_barrier.set(true),
-            Wait::RowLock(..) => self.has_new_lock.set(true),
-            Wait::Advisory(..) => self.has_explicit_lock.set(true),
-        }
-    }
-
-    /// Prepares the runs in a new transaction. They read the keys of etcd as they are then, and create other storage.
-    pub(crate) fn begin_again(&mut self) {
-        (self.has_etcd_barrier, self.etcd_revision, self.storage_numbers) = Default::default();
-        self.drawn.get_mut().redraw();
-    }
-
-    pub(crate) fn with(parameters: Vec<Datum>, input: Vec<Vec<Datum>>) -> Attempts {
-        Attempts { parameters, input, ..Attempts::default() }
-    }
-}
-
-/// Collects the side effects of a run, such as locks and notices. The session applies them after the run.
-#[derive(Default)]
-pub(crate) struct Effects {
-    pub(crate) locks: Vec<(Vec<u8>, LockMode)>,
-    /// Locks of `NOWAIT`, which fail if they are not free.
-    pub(crate) immediate_locks: Vec<(Vec<u8>, LockMode)>,
-    /// Locks that nobody waits for, such as those of `SKIP LOCKED`. After a refusal, the statement runs again.
-    pub(crate) optional_locks: Vec<(Vec<u8>, LockMode)>,
-    /// The changed rows that need locks, by the OID of their table.
-    changed_rows: BTreeMap<u32, ChangedRows>,
-    /// The locks of tables that the statement takes first if its intervals have caused a deadlock.
-    pub(crate) deadlock_locks: Vec<(Vec<u8>, LockMode)>,
-    /// The locks that replace all others if a schema change fails.
-    pub(crate) failure_locks: BTreeMap<Vec<u8>, LockMode>,
-    /// The rows of `FOR KEY SHARE`. Their locks permit changes, but a change of a unique key may have made them wait.
-    pub(crate) key_shared_rows: Vec<Vec<u8>>,
-    /// The OIDs of the tables that functions have read, and of those whose readers they have kept out.
-    pub(crate) read_tables: BTreeSet<u32>,
-    pub(crate) closed_tables: BTreeSet<u32>,
-    pub(crate) notices: Vec<Notice>,
-    /// The descriptions of schema changes, for the audit log.
-    pub(crate) audited: Vec<String>,
-    pub(crate) notifications: Vec<Notification>,
-    /// The schema and the changes of roles that the run leaves, if it has changed them.
-    pub(crate) schema: Option<Arc<DatabaseSchema>>,
-    pub(crate) role_changes: Option<RoleChanges>,
-    /// The kept cursors and the modes of constraints that the run leaves, if a function has used them.
-    pub(crate) cursors: Option<Arc<KeptCursors>>,
-    pub(crate) constraint_modes: Option<ConstraintModes>,
-    /// The OIDs of the labels that were added to existing enum types.
-    pub(crate) new_labels: Vec<u32>,
-    /// The `LISTEN` (`true`) and `UNLISTEN` of functions, each with its channel unless it is for all.
-    pub(crate) subscriptions: Vec<(bool, Option<String>)>,
-    pub(crate) suspended: Option<Box<Suspended>>,
-    pub(crate) late_reads: LateReads,
-    /// The shortest `lock_timeout` with which a function has changed or locked something.
-    pub(crate) lock_timeout: Option<Duration>,
-    /// The statements within which another one may be running, outermost first.
-    running: Vec<RunningStatement>,
-    /// Counts the statements that change rows, and the changes inside `WITH`.
-    changing_statements: u64,
-    /// The OIDs of the definitions that the run has locked or checked, each with the mode. A check alone has none.
-    used_definitions: BTreeSet<(u32, Option<LockMode>)>,
-    domains: BTreeMap<u32, BoundDomain>,
-    /// The count of the numbers in [`Attempts::storage_numbers`] that this run has used.
-    used_storage_numbers: usize,
-    pub(crate) deferred_checks: Vec<DeferredCheck>,
-    pub(crate) row_changes: BTreeMap<StorageId, RowChanges>,
-    /// Sum of the calls of `pg_sleep`.
-    sleep: Duration,
-    has_read_clock: bool,
-    /// For each function, the count of its [`Attempts::random_values`] that this run has used.
-    used_random_values: BTreeMap<&'static str, usize>,
-    /// The calls of `setval`: the sequence, the number, and whether this number counts as used.
-    pub(crate) set_values: Vec<(Arc<Sequence>, i64, bool)>,
-    pub(crate) sequence_values: Option<SequenceValues>,
-    checks: RecordedReads,
-    /// For each sequence, the count of the numbers in [`Attempts::drawn`] that this run has used.
-    used_numbers: BTreeMap<StorageId, usize>,
-}
-
-impl Effects {
-    /// Lets the commit of `transaction` validate what the run has read.
-    pub(crate) fn pass_checks(&mut self, transaction: &mut KvTransaction) {
-        transaction.check_all(&self.checks.take());
-    }
-
-    /// Returns whether the run has read the clock or a sequence, whose values programs use to order their changes.
-    pub(crate) fn depends_on_time(&self) -> bool {
-        self.has_read_clock || !self.used_numbers.is_empty()
-    }
-
-    pub(crate) fn needs_locks(&self) -> bool {
-        !(self.locks.is_empty() && self.immediate_locks.is_empty() && self.optional_locks.is_empty())
-    }
 }
 
 /// The result of a plan.
@@ -455,17 +242,23 @@ pub(crate) struct Executor<'a> {
     allows_changes: Cell<bool>,
     /// The value of [`Effects::changing_statements`] at the start of the statement.
     seen_changes: u64,
-    effects: Rc<RefCell<Effects>>,
+    effects: Shared<'a, RefCell<Effects>>,
     /// Accounts for the effects.
-    memory: Rc<RefCell<Reservation>>,
-    /// Accounts for the transition tables of triggers.
-    row_memory: RefCell<Reservation>,
-    after_triggers: RefCell<AfterTriggers>,
-    large_values: RefCell<LargeValues>,
-    /// The expressions of the indexes that the run has needed so far, each with `true` if they need rights.
-    bound_indexes: RefCell<BTreeMap<StorageId, (Rc<BoundIndex>, bool)>>,
+    memory: Shared<'a, RefCell<Reservation>>,
+    rare: Rare<RareRunState>,
     measurements: Option<RefCell<Measurements>>,
     stack: StackLimit,
+}
+
+/// Holds what the run of a statement needs for triggers, large values and indexes of expressions.
+#[derive(Default)]
+struct RareRunState {
+    after_triggers: RefCell<AfterTriggers>,
+    /// Accounts for the transition tables of triggers.
+    row_memory: RefCell<Option<Reservation>>,
+    large_values: RefCell<Option<LargeValues>>,
+    /// The expressions of the indexes that the run has needed so far, each with `true` if they need rights.
+    bound_indexes: RefCell<BTreeMap<StorageId, (Rc<BoundIndex>, bool)>>,
 }
 
 impl<'a> Executor<'a> {
@@ -491,7 +284,7 @@ impl<'a> Executor<'a> {
                 locals: None,
                 trigger_depth: 0,
                 read_view: None,
-                may_end_transaction: attempts.may_end_transaction,
+                may_end_transaction: attempts.scope == TransactionScope::Procedure,
                 has_foreign_path: false,
                 replaced_path: None,
                 reads_late: false,
@@ -499,13 +292,10 @@ impl<'a> Executor<'a> {
             },
             allows_changes: Cell::new(false),
             seen_changes: 0,
-            effects: Rc::default(),
-            memory: Rc::new(RefCell::new(services.memory.reservation())),
-            row_memory: RefCell::new(services.memory.reservation()),
-            after_triggers: RefCell::default(),
-            large_values: RefCell::new(LargeValues::new(&services.memory)),
-            bound_indexes: RefCell::default(),
-            measurements: attempts.is_measured.then(RefCell::default),
+            effects: Shared::Own(RefCell::default()),
+            memory: Shared::Own(RefCell::new(services.memory.reservation())),
+            rare: Rare::default(),
+            measurements: matches!(attempts.purpose, Purpose::Measure).then(RefCell::default),
             stack: StackLimit::here(),
         }
     }
@@ -526,12 +316,18 @@ impl<'a> Executor<'a> {
         RefMut::map(self.writer.borrow_mut(), |own| &mut **own)
     }
 
+    fn rare_effects(&self) -> RefMut<'_, RareEffects> {
+        RefMut::map(self.effects.borrow_mut(), |effects| &mut *effects.rare)
+    }
+
     /// Ends the run, and passes its read checks to the transaction. A failed run needs them too, because its error
     /// tells the client something about the rows.
     pub(crate) fn finish(self) -> Effects {
         let mut effects = self.effects.take();
-        self.add_large_locks(&mut effects);
-        effects.pass_checks(&mut self.transaction_mut());
+        if effects.touched.is_some() {
+            self.add_large_locks(&mut effects);
+            effects.pass_checks(&mut self.transaction_mut());
+        }
         effects
     }
 
@@ -540,15 +336,11 @@ impl<'a> Executor<'a> {
         self.effects.take()
     }
 
-    /// Computes the parameters of a plan from [`Attempts::arguments`], and keeps them in `values`.
+    /// Computes the parameters of a plan from the arguments of [`Purpose::Execute`], and keeps them in `values`.
     pub(crate) fn compute_parameters(&mut self, plan: &Plan, values: &'a mut Vec<Datum>) -> RunResult<()> {
-        if self.attempts.arguments.is_empty() {
-            return Ok(());
-        }
-        *values = self.with_changes(true, || {
-            self.evaluate_arguments(&self.attempts.arguments, &plan.parameter_types)
-        })?;
-        if self.effects.borrow().schema.is_some() {
+        let Purpose::Execute(arguments) = &self.attempts.purpose else { return Ok(()) };
+        *values = self.with_changes(true, || self.evaluate_arguments(arguments, &plan.parameter_types))?;
+        if self.effects.borrow().rare.schema.is_some() {
             return Err(SqlError::unsupported("a schema change in an argument of EXECUTE").into());
         }
         self.parameters = values;
@@ -560,7 +352,7 @@ impl<'a> Executor<'a> {
         let (mut rows, is_nested) = (RowBuffer::new(&self.services.spill), self.locals().is_some());
         let mut keep = |row| match began {
             Some(_) => Ok(()),
-            None => Ok(rows.push(if is_nested || self.attempts.keeps_rows {
+            None => Ok(rows.push(if is_nested || matches!(self.attempts.purpose, Purpose::KeepRows) {
                 row
             } else {
                 padded(plan.columns.as_deref().unwrap_or_default(), row)?
@@ -569,9 +361,9 @@ impl<'a> Executor<'a> {
         if !is_nested {
             self.allows_changes.set(true);
         }
-        let changed = match self.attempts.resumed.as_ref().filter(|_| !is_nested) {
-            Some(suspended) => keep(self.resume(suspended)?).map(|()| 0)?,
-            None => self.as_statement(plan, |executor| {
+        let changed = match &self.attempts.purpose {
+            Purpose::Resume(suspended) if !is_nested => keep(self.resume(suspended)?).map(|()| 0)?,
+            _ => self.as_statement(plan, |executor| {
                 let frame = executor.begin(plan)?;
                 match plan.action.parts().0.filter(|_| executor.state.rights.is_node()) {
                     Some(expired) => {
@@ -602,21 +394,19 @@ impl<'a> Executor<'a> {
 
     /// Runs the changes inside `WITH`, the statement's own action, and then what all these cause. Returns the number of changed rows.
     fn run_actions<'p>(&self, plan: &'p Plan, mut frame: Frame<'p>, sink: RowSink<'_>) -> RunResult<u64> {
-        let (mut queue, earlier_checks) =
-            (ReferenceQueue::default(), self.effects.borrow().deferred_checks.len());
+        let mut queue = ReferenceQueue::default();
+        let earlier_checks = self.effects.borrow().rare.get().map_or(0, |rare| rare.deferred_checks.len());
         self.begin_action(&plan.action, &plan.layout)?;
         for (position, subplan) in plan.layout.subplans.iter().enumerate() {
             let Some(action) = &subplan.change else { continue };
             self.begin_action(action, &plan.layout)?;
             let mut rows = RowBuffer::new(&self.services.spill);
             self.run_action(action, &mut frame, &mut queue, &mut |row| Ok(rows.push(row)?))?;
-            frame.common_rows.insert(position, Rc::new(rows.finish()?));
+            frame.kept.common_rows.insert(position, Rc::new(rows.finish()?));
             self.effects.borrow_mut().changing_statements += 1;
         }
-        let changed = match (self.attempts.leaves_locks && self.locals().is_none())
-            .then(|| plan.skipping_locks())
-            .flatten()
-        {
+        let leaves_locks = matches!(self.attempts.purpose, Purpose::LeaveLocks) && self.locals().is_none();
+        let changed = match leaves_locks.then(|| plan.skipping_locks()).flatten() {
             Some((node, outputs, locks)) => {
                 self.select(node, (outputs, locks), &mut frame, sink).map(|()| 0)?
             }
@@ -712,13 +502,13 @@ impl<'a> Executor<'a> {
     }
 
     pub(crate) fn note_new_label(&self, oid: u32) {
-        self.effects.borrow_mut().new_labels.push(oid);
+        self.rare_effects().new_labels.push(oid);
     }
 
     /// Sends a notice, or a warning if it has the code of one.
     pub(crate) fn notice(&self, error: SqlError) {
         let severity = if error.code == SqlState::WARNING { "WARNING" } else { "NOTICE" };
-        let notices = &mut self.effects.borrow_mut().notices;
+        let notices = &mut self.rare_effects().notices;
         if self.state.variables.shows(severity) && notices.len() < MAX_NOTICES {
             notices.push(Notice { severity, error });
         }
@@ -726,12 +516,12 @@ impl<'a> Executor<'a> {
 
     /// Keeps the description of a schema change, which the audit log gets after the statement's last run.
     pub(crate) fn audit(&self, description: Option<String>) {
-        self.effects.borrow_mut().audited.extend(description);
+        self.rare_effects().audited.extend(description);
     }
 
     /// Sends the notice of a function, whose text may be long.
     fn raise_notice(&self, severity: &'static str, error: SqlError) -> SqlResult<()> {
-        let notices = &mut self.effects.borrow_mut().notices;
+        let notices = &mut self.rare_effects().notices;
         if notices.len() < MAX_NOTICES {
             let texts = [
                 &error.detail,
@@ -758,7 +548,11 @@ impl<'a> Executor<'a> {
     }
 
     fn check(&self, check: ReadCheck) -> SqlResult<()> {
-        self.effects.borrow_mut().checks.add(check, &self.services.spill, &mut self.memory.borrow_mut())
+        self.effects.borrow_mut().touch().checks.add(
+            check,
+            &self.services.spill,
+            &mut self.memory.borrow_mut(),
+        )
     }
 
     fn key_set(&self) -> KeySet {
@@ -790,7 +584,8 @@ impl<'a> Executor<'a> {
         }
         let bytes = value.memory_bytes();
         if bytes >= LARGE_BYTES {
-            self.large_values.borrow_mut().add(value, bytes)?;
+            let mut large_values = self.rare.large_values.borrow_mut();
+            large_values.get_or_insert_with(|| LargeValues::new(&self.services.memory)).add(value, bytes)?;
         }
         Ok(count_bytes(bytes)?)
     }

@@ -92,7 +92,7 @@ pub use majority::await_majority;
 pub use notifications::Notification;
 pub use progress::Progress;
 pub use protocol_records::ProtocolRecords;
-pub use results::{Notice, ResultColumn, ResultRows};
+pub use results::{CommandTag, Notice, ResultColumn, ResultRows};
 pub use session::{
     CopyTarget, ParsedStatement, PasswordHasher, PreparedSql, ReadWriteMode, SessionStart, SqlSession,
     StatementKind, StatementOutcome, Supervisor, TimedTransaction, TransactionStatus,

@@ -7,6 +7,7 @@ mod access_paths;
 mod costs;
 mod join_graph;
 mod join_order;
+mod listed_rows;
 mod order;
 mod restrictions;
 mod selectivity;
@@ -94,7 +95,7 @@ pub(crate) fn optimize(plan: &mut Plan, switches: Switches, facts: &dyn Facts) -
             .push((Estimate { total_cost: tree.estimate.cost_of(rows), ..tree.estimate }, is_repeated));
         Ok(tree)
     })?;
-    Ok(optimizer.estimator.into_assumptions())
+    Ok(optimizer.estimator.into_assumptions(plan))
 }
 
 impl Optimizer<'_> {
@@ -193,6 +194,7 @@ impl Optimizer<'_> {
         let joined = match graph.take_only_member() {
             Some((node, conditions)) => self.relation(node, conditions, goal)?,
             None => {
+                self.estimator.note_choice();
                 graph.analyze(self)?;
                 self.best_order(graph, goal)?
             }
@@ -218,6 +220,7 @@ impl Optimizer<'_> {
         if !is_candidate || !node.outer_slots().is_empty() || node.is_volatile() || !self.affords(&node)? {
             return plan(node, conditions, goal);
         }
+        self.estimator.note_choice();
         let (direct, own) = (plan(node.clone(), conditions.clone(), goal)?, node.slots());
         let mut outer = Vec::new();
         conditions.iter().for_each(|condition| condition.for_each_slot(&mut |slot| outer.push(slot)));

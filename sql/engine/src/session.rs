@@ -1,14 +1,17 @@
 //! A session: the statements of one client, one after the other.
 //!
-//! `prepared` caches statements and plans, `control` begins and ends transactions, `run` runs statements that read or
-//! change data, and `commands` answers the others. `locks` takes the locks of a run, and `host` does its waits.
-//! `retry` provides what an interrupted run has lacked.
+//! `statement_cache` parses statements, and `prepared` plans them. `control` begins and ends transactions, and `snapshots`
+//! gives them their snapshots.
+//! `statements` answers the statements that read or change data, and `commands` the others.
+//! `jobs` runs such a statement once, `run` repeats that until a run is valid, and `effects` applies the last run.
+//! `locks` takes the locks of a run, and `host` does its waits. `retry` provides what an interrupted run has lacked.
 //! `timed` has the transactions of Spanner, and `key_operations` its reads and mutations.
 //! `supervisor` applies the limits of time and memory. `streams` runs long queries, and `result_reads` loads their rows.
 //!
 //! The main methods return boxed futures to shorten the build. Otherwise, each crate that calls them would compile them again.
 
 mod analysis;
+mod boxing;
 mod bulk;
 mod commands;
 mod constraints;
@@ -16,9 +19,11 @@ mod control;
 mod copy;
 mod cursor_locks;
 mod cursors;
+mod effects;
 mod etcd_commit;
 mod host;
 mod index_build;
+mod jobs;
 mod key_operations;
 mod known_metadata;
 mod locks;
@@ -36,6 +41,8 @@ mod running_commit;
 mod schemas;
 mod snapshots;
 mod staleness;
+mod statement_cache;
+mod statements;
 mod streams;
 mod supervisor;
 mod temporary;
@@ -61,10 +68,11 @@ use sql_types::{Datum, Environment, SqlError, SqlResult, SqlState};
 use tokio::sync::Notify;
 
 use self::{
+    boxing::boxed,
     control::Block,
     cursor_locks::CursorLocks,
     notifications::{Channels, Subscription},
-    prepared::StatementCache,
+    statement_cache::StatementCache,
 };
 pub use self::{
     copy::CopyTarget,
@@ -77,7 +85,7 @@ use crate::{
     activity::{Registration, SessionActivity},
     ddl,
     engine::SqlEngine,
-    executor::{Attempts, SequenceValues, Services},
+    executor::{Attempts, Purpose, SequenceValues, Services},
     interruption::{read_with, sql_error},
     kept_cursors::KeptCursors,
     limits::{Canceller, QueryMemory},
@@ -197,14 +205,15 @@ pub struct SqlSession {
     variables_memory: MemoryReservation,
     /// Accounts for the committed temporary objects.
     temporary_memory: MemoryReservation,
-    /// The time since boot at which the current statement must stop.
-    deadline: Option<Duration>,
+    /// Has the deadline of the current statement or message.
+    supervisor: Supervisor,
     statements: StatementCache,
     cursors: BTreeMap<String, Cursor>,
     declared_cursors: u64,
     /// Holds the lowest portal number that `ROLLBACK TO` has closed, until the protocol removes those portals.
     first_closed_portal: Option<u64>,
-    sequence_values: Arc<SequenceValues>,
+    /// `None` until a statement has used a sequence.
+    sequence_values: Option<Arc<SequenceValues>>,
     registration: Registration,
     notices: Vec<Notice>,
     channels: Channels,
@@ -239,6 +248,7 @@ impl SqlEngine {
                     files: self.temporary_files.of(principal.user_name()),
                 },
             },
+            short_work_meter: memory.meter(),
             memory,
             sequences: self.sequences.clone(),
             exported_snapshots: self.exported_snapshots.clone(),
@@ -338,6 +348,7 @@ impl SqlEngine {
         };
         let registration = self.activity.register(client.session().unwrap_or_default(), activity);
         state.session = Some(registration.session.clone());
+        let services = Arc::new(services);
         let mut session = SqlSession {
             registration,
             password_hasher,
@@ -347,17 +358,17 @@ impl SqlEngine {
             state,
             block: None,
             transaction_number: 0,
-            deadline: None,
+            supervisor: Supervisor::new(services.clone()),
             has_committed_changes: false,
             seen: staleness::SeenData { timestamp: found_at.snapshot_timestamp(), lacks_commit: false },
             variables_memory: services.memory.keep(0, 0)?,
             temporary_memory: services.memory.keep(0, 0)?,
             statements: StatementCache::new(&services.memory),
-            services: Arc::new(services),
+            services,
             cursors: BTreeMap::new(),
             declared_cursors: 0,
             first_closed_portal: None,
-            sequence_values: Arc::default(),
+            sequence_values: None,
             notices: Vec::new(),
             channels: Channels::default(),
             subscription: None,
@@ -392,32 +403,45 @@ impl SqlSession {
         parameters: Vec<Datum>,
         is_last: bool,
     ) -> BoxFuture<'a, SqlResult<StatementOutcome>> {
-        Box::pin(async move {
-            let Some(statement) = prepared.statement() else { return Ok(StatementOutcome::Empty) };
-            self.supervisor().share_worker().await;
-            self.begin_statement(statement)?;
-            self.show_active(prepared);
-            let outcome = match statement {
-                _ if statement.is_query_or_change() => {
-                    self.run_statement(prepared, Attempts::with(parameters, Vec::new()), is_last).await
-                }
-                // The future is large, and most statements do not need it.
-                _ => Box::pin(self.run_command(prepared, statement, parameters, is_last)).await,
-            };
-            if let Some(block) = &mut self.block {
-                block.has_statements = true;
+        boxed(move || self.execute_statement(prepared, parameters, is_last))
+    }
+
+    async fn execute_statement(
+        &mut self,
+        prepared: &PreparedSql,
+        parameters: Vec<Datum>,
+        is_last: bool,
+    ) -> SqlResult<StatementOutcome> {
+        let Some(statement) = prepared.statement() else { return Ok(StatementOutcome::Empty) };
+        self.supervisor.share_worker().await;
+        self.begin_statement(statement)?;
+        self.show_active(prepared);
+
+        // Short transactions consist of these statements. All others share one large future.
+        let outcome = match statement {
+            _ if statement.is_query_or_change() => {
+                self.run_statement(prepared, Attempts::new(parameters, Purpose::Plain), is_last).await
             }
-            self.release_advisory_locks().await;
-            outcome
-        })
+            Statement::Begin { modes, is_start } => {
+                self.begin(*modes, if *is_start { "START TRANSACTION" } else { "BEGIN" })
+            }
+            Statement::Commit => self.end(true).await,
+            Statement::Rollback => self.end(false).await,
+            _ => boxed(|| self.run_command(prepared, statement, parameters, is_last)).await,
+        };
+
+        if let Some(block) = &mut self.block {
+            block.has_statements = true;
+        }
+        self.release_advisory_locks().await;
+        outcome
     }
 
     /// Releases the advisory locks that the last statement or the end of a transaction has given up.
     async fn release_advisory_locks(&mut self) {
-        let unused = self.services.advisory_locks.lock().end_statement();
+        let unused = self.services.if_advisory_locks(|locks| locks.end_statement()).unwrap_or_default();
         for lock in unused {
-            // The future is large, and most statements do not need it.
-            Box::pin(lock.release(&self.client)).await;
+            boxed(|| lock.release(&self.client)).await;
         }
     }
 
@@ -451,7 +475,7 @@ impl SqlSession {
 
     fn start_clock(&mut self) {
         let timeout = self.state.variables.statement_timeout();
-        self.deadline = timeout.map(|timeout| self.state.clock.time_since_boot() + timeout);
+        self.supervisor.deadline = timeout.map(|timeout| self.state.clock.time_since_boot() + timeout);
     }
 
     /// Begins the work for a message of the client. An earlier request to cancel has no effect on this work.
@@ -462,7 +486,12 @@ impl SqlSession {
 
     /// Returns the supervisor of the current statement or message.
     pub fn supervisor(&self) -> Supervisor {
-        Supervisor::new(self.services.clone(), self.deadline)
+        self.supervisor.clone()
+    }
+
+    /// Works like [`SqlSession::supervisor`] without a clone, for callers that do not change the session meanwhile.
+    pub fn borrow_supervisor(&self) -> &Supervisor {
+        &self.supervisor
     }
 
     /// Returns the time zone and the other facts that the text formats of values need.
@@ -482,6 +511,9 @@ impl SqlSession {
 
     /// Returns the reported variables that have changed since the last call. The first call returns all of them.
     pub fn take_changed_parameters(&mut self) -> Vec<(&'static str, String)> {
+        if self.reported.as_ref().is_some_and(|reported| reported.shares_values_with(&self.state.variables)) {
+            return Vec::new();
+        }
         let earlier = self.reported.replace(self.state.variables.clone());
         self.state.variables.reported_changes(earlier.as_ref())
     }

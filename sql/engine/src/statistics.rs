@@ -1,7 +1,8 @@
 //! Keeps the summaries of tables that this node plans with, and notes which of them are outdated.
 //!
 //! A summary is stored outside the schema's version, so a new one disturbs no transaction. Each node counts the changes
-//! that its own sessions commit, and renews a summary in the background once they reach a tenth of the rows.
+//! that its own sessions commit, and renews a summary in the background once they reach a tenth of the rows. As in
+//! PostgreSQL, that happens at most once a minute. Only a table that has doubled or halved gets its summary at once.
 
 mod background;
 mod summary;
@@ -28,7 +29,7 @@ use crate::{
 
 /// Time after which a node looks whether another one has stored a newer summary, and after which plans are made again.
 pub(crate) const RECHECK_TIME: Duration = Duration::from_secs(10);
-/// Time before which updates alone do not renew a summary, in microseconds.
+/// Age before which a summary is renewed only if its table has doubled or halved, in microseconds.
 const MIN_AGE_US: u64 = 60_000_000;
 /// Number of changed rows that never renews a summary. Smaller tables are quickly read, so their summaries are not stored.
 const FEW_ROWS: f64 = 50.0;
@@ -91,15 +92,23 @@ struct Entry {
 }
 
 impl Entry {
+    /// Returns the time from which the summary is outdated, in microseconds since 1970, or `None` if few rows have changed.
+    ///
     /// A node that started at `started_us` has forgotten its earlier counts. So it distrusts older summaries of small tables.
-    fn is_outdated(&self, now_us: u64, started_us: u64) -> bool {
-        let Some(summary) = &self.summary else { return true };
+    fn outdated_from_us(&self, started_us: u64) -> Option<u64> {
+        let Some(summary) = &self.summary else { return Some(0) };
         if summary.time_us < started_us && summary.rows < CHEAP_ROWS {
-            return true;
+            return Some(0);
         }
-        let is_old = now_us.saturating_sub(summary.time_us) >= MIN_AGE_US;
-        let count = if is_old { self.changes.changed } else { self.changes.growth.unsigned_abs() };
-        count as f64 >= FEW_ROWS + summary.rows / 10.0
+        if (self.changes.changed as f64) < FEW_ROWS + summary.rows / 10.0 {
+            return None;
+        }
+
+        // Plans add the growth to the number of rows, so a smaller growth can wait.
+        let growth = self.changes.growth as f64;
+        let is_resized =
+            growth >= summary.rows.max(FEW_ROWS) || -growth >= (summary.rows / 2.0).max(FEW_ROWS);
+        Some(if is_resized { 0 } else { summary.time_us.saturating_add(MIN_AGE_US) })
     }
 }
 
@@ -108,8 +117,8 @@ struct Tables {
     entries: BTreeMap<StorageId, Entry>,
     /// Memory of the entries and their summaries.
     bytes: usize,
-    /// The tables that the background task must look at.
-    due: BTreeMap<StorageId, Database>,
+    /// The tables that the background task must look at, each from a time in microseconds since 1970.
+    due: BTreeMap<StorageId, (u64, Database)>,
 }
 
 impl Tables {
@@ -220,6 +229,7 @@ impl Statistics {
     /// Frees the memory for a dropped storage.
     pub(crate) fn forget(&self, storage: StorageId) {
         let mut tables = self.tables.lock();
+        tables.due.remove(&storage);
         if let Some(entry) = tables.entries.remove(&storage) {
             let bytes = ENTRY_BYTES + entry.summary.map_or(0, |summary| summary.memory_bytes());
             tables.bytes = tables.bytes.saturating_sub(bytes);
@@ -236,11 +246,12 @@ impl Statistics {
         let mut tables = self.tables.lock();
         let entry = tables.entry(storage);
         change(entry);
-        if (entry.is_unstored || entry.is_outdated(self.clock.wall_micros(), self.started_us))
+        let due_us = if entry.is_unstored { Some(0) } else { entry.outdated_from_us(self.started_us) };
+        if let Some(due_us) = due_us
             && !is_temporary(storage.owner)
-            && !tables.due.contains_key(&storage)
+            && tables.due.get(&storage).is_none_or(|(known_us, _)| *known_us != due_us)
         {
-            tables.due.insert(storage, database.clone());
+            tables.due.insert(storage, (due_us, database.clone()));
             self.has_due.notify_one();
         }
     }
@@ -267,5 +278,31 @@ impl Statistics {
                 (tables.bytes + bytes).saturating_sub(replaced.map_or(0, |old| old.memory_bytes()));
             self.outdate_plans();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_table_that_has_doubled_or_halved_is_summarized_within_a_minute() {
+        let outdated_from_us = |rows: f64, changed: u64, growth: i64| {
+            let summary = Some(Arc::new(TableSummary { time_us: 7, rows, columns: Vec::new() }));
+            let changes = RowChanges { changed, inserted: 0, growth };
+            Entry { summary, changes, ..Entry::default() }.outdated_from_us(0)
+        };
+        let later = Some(7 + MIN_AGE_US);
+
+        assert_eq!(Entry::default().outdated_from_us(0), Some(0));
+        assert_eq!(outdated_from_us(0.0, 49, 49), None);
+        assert_eq!(outdated_from_us(0.0, 50, 50), Some(0));
+        assert_eq!(outdated_from_us(1.0, 5000, 2), later);
+        assert_eq!(outdated_from_us(1000.0, 149, 149), None);
+        assert_eq!(outdated_from_us(1000.0, 150, 0), later);
+        assert_eq!(outdated_from_us(1000.0, 999, 999), later);
+        assert_eq!(outdated_from_us(1000.0, 1000, 1000), Some(0));
+        assert_eq!(outdated_from_us(1000.0, 499, -499), later);
+        assert_eq!(outdated_from_us(1000.0, 500, -500), Some(0));
     }
 }

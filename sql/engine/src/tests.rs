@@ -28,6 +28,7 @@ mod sequences;
 mod spilling;
 mod statistics;
 mod streams;
+mod templates;
 mod temporary_tables;
 mod threads;
 

@@ -314,9 +314,14 @@ impl Variables {
         DEFINITIONS.iter().map(|found| (found, self.current.text(found.name), self.initial.text(found.name)))
     }
 
+    /// Returns whether neither has changed a value since one was cloned from the other.
+    pub(crate) fn shares_values_with(&self, other: &Variables) -> bool {
+        Arc::ptr_eq(&self.current, &other.current)
+    }
+
     /// Returns the values for `ParameterStatus` messages: those that differ from `earlier`, or all without `earlier`.
     pub(crate) fn reported_changes(&self, earlier: Option<&Variables>) -> Vec<(&'static str, String)> {
-        if earlier.is_some_and(|earlier| Arc::ptr_eq(&earlier.current, &self.current)) {
+        if earlier.is_some_and(|earlier| earlier.shares_values_with(self)) {
             return Vec::new();
         }
         let has_changed = |name: &&str| {

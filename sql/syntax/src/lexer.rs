@@ -57,7 +57,7 @@ pub(crate) struct Lexer<'a> {
     values: Vec<String>,
 }
 
-fn is_word_start(byte: u8) -> bool {
+pub(crate) fn is_word_start(byte: u8) -> bool {
     byte.is_ascii_alphabetic() || byte == b'_' || byte >= 0x80
 }
 

@@ -11,12 +11,18 @@ mod lexer;
 mod parser;
 pub mod plpgsql;
 mod quoting;
+mod shape;
 mod stream_query;
 
 use sql_types::{SqlResult, count_steps};
 
 use crate::parser::Parser;
-pub use crate::{lexer::MAX_TOKENS, parser::MAX_DEPTH, stream_query::take_stream_query};
+pub use crate::{
+    lexer::MAX_TOKENS,
+    parser::MAX_DEPTH,
+    shape::{LiteralPlace, TextShape},
+    stream_query::take_stream_query,
+};
 
 /// Work of parsing and planning one byte of a text. So a text of 4 KiB is long work.
 pub const STEPS_PER_TEXT_BYTE: usize = 32;

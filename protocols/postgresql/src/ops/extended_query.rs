@@ -78,7 +78,7 @@ pub(super) async fn bind(client: &mut Client<'_>, bind: Bind<'_>) -> Result<(), 
         let mut parameters = Vec::with_capacity(types.len());
         for (index, (value, sql_type)) in bind.parameters.iter().zip(types).enumerate() {
             let is_binary = bind.parameter_formats.is_binary(index);
-            let datum = values::parse_parameter(*value, *sql_type, is_binary, environment)
+            let datum = values::parse_parameter(value, *sql_type, is_binary, environment)
                 .map_err(|error| Failure::from(error).with_context(format!("parameter ${}", index + 1)))?;
             bytes += datum.memory_bytes();
             resize_reservation(&mut reservation, bytes)?;
@@ -86,7 +86,7 @@ pub(super) async fn bind(client: &mut Client<'_>, bind: Bind<'_>) -> Result<(), 
         }
         Ok::<_, Failure>(parameters)
     };
-    let state = PortalState::Bound(client.session.supervisor().run(parse_all).await?);
+    let state = PortalState::Bound(client.session.borrow_supervisor().run(parse_all).await?);
     let number = client.session.next_cursor_number();
     let mut portal = Portal { number, prepared, result_formats, state, reservation };
     // Other statements may run before the first Execute of a named portal. Its query must not see their changes.
@@ -146,7 +146,7 @@ async fn run_portal(
     let Some(mut rows) = complete_or_rows(client, outcome, false).await? else { return Ok(()) };
     let is_complete = send_rows(client, &mut rows, &portal.result_formats, max_rows).await?;
     portal.state =
-        if is_complete { PortalState::Exhausted(rows.tag(0)) } else { PortalState::Suspended(rows) };
+        if is_complete { PortalState::Exhausted(rows.into_tag()) } else { PortalState::Suspended(rows) };
     Ok(())
 }
 
@@ -192,8 +192,9 @@ async fn take_outcome(
         }
         PortalState::Suspended(rows) => Ok(StatementOutcome::Rows(rows)),
         PortalState::Exhausted(tag) => {
-            portal.state = PortalState::Exhausted(tag.clone());
-            Ok(StatementOutcome::Done { tag })
+            let outcome = StatementOutcome::Done { tag: tag.text(0) };
+            portal.state = PortalState::Exhausted(tag);
+            Ok(outcome)
         }
         PortalState::Done => {
             let message = format!("portal \"{name}\" cannot be run");

@@ -27,8 +27,8 @@ pub(super) async fn run(client: &mut Client<'_>, oid: u32, call: Bind<'_>) -> Re
         );
         return Err(Failure::violation(message));
     }
-    let parse = |(index, (value, sql_type)): (usize, (&Option<&[u8]>, &_))| {
-        values::parse(*value, *sql_type, call.parameter_formats.is_binary(index), environment)
+    let parse = |(index, (value, sql_type)): (usize, (Option<&[u8]>, &_))| {
+        values::parse(value, *sql_type, call.parameter_formats.is_binary(index), environment)
     };
     let parse_all = || call.parameters.iter().zip(types).enumerate().map(parse).collect::<SqlResult<_>>();
     let arguments = client.session.supervisor().run(parse_all).await?;

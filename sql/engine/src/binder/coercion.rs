@@ -13,6 +13,12 @@ use super::{
 };
 use crate::plan::Scalar;
 
+/// Returns whether a variable of the session, such as `TimeZone` or `bytea_output`, can change the result of a cast.
+fn cast_depends_on_session(from: SqlType, to: SqlType) -> bool {
+    let has_format = matches!(from.base, BaseType::Bytea | BaseType::Float4 | BaseType::Float8);
+    to.base.depends_on_session() || from.base == BaseType::Interval || (has_format && to.base.is_string())
+}
+
 impl Binder<'_> {
     /// Converts a value with a cast that the caller knows to be allowed. A parameter without a type gets this type.
     pub(super) fn convert(&mut self, value: Typed, to: SqlType) -> SqlResult<Scalar> {
@@ -45,10 +51,7 @@ impl Binder<'_> {
             match converted {
                 Ok(value) if literal_state.is_some() => return Ok(Scalar::Constant(value)),
                 // The plan may be cached, so only conversions that always give the same value are done now.
-                Ok(value)
-                    if value.is_null()
-                        || !(to.base.depends_on_session() || from.base == BaseType::Interval) =>
-                {
+                Ok(value) if value.is_null() || !cast_depends_on_session(from, to) => {
                     return Ok(Scalar::Constant(value));
                 }
                 Err(error) if from == SqlType::UNKNOWN => return Err(error.at(position)),

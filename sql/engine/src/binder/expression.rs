@@ -4,7 +4,10 @@ use sql_syntax::ast::{Expr, ExprKind, IsTest, Literal, Query, QueryBody, TypeNam
 use sql_types::{Datum, SqlError, SqlResult, SqlState, SqlType, count_steps, parse_text};
 
 use super::{Binder, Output, Typed, collations::Derivation, error_at, query::BoundQuery, resolve_type};
-use crate::plan::{Rows, Scalar, Subplan, Subquery, SubqueryKind};
+use crate::{
+    plan::{Rows, Scalar, Subplan, Subquery, SubqueryKind},
+    system::SessionState,
+};
 
 impl Binder<'_> {
     pub(super) fn expression(&mut self, expr: &Expr) -> SqlResult<Typed> {
@@ -106,20 +109,18 @@ impl Binder<'_> {
     }
 
     pub(super) fn literal(&self, literal: &Literal, at: usize) -> SqlResult<Typed> {
-        let numeric = |text| parse_text(SqlType::NUMERIC, text, self.state).map_err(|error| error.at(at));
         let (value, sql_type) = match literal {
             Literal::Null => (Datum::Null, SqlType::UNKNOWN),
             Literal::Bool(value) => (Datum::Bool(*value), SqlType::BOOL),
             Literal::String(text) => (Datum::from(text.as_str()), SqlType::UNKNOWN),
-            Literal::Decimal(text) => (numeric(text)?, SqlType::NUMERIC),
+            Literal::Decimal(text) => (
+                parse_text(SqlType::NUMERIC, text, self.state).map_err(|error| error.at(at))?,
+                SqlType::NUMERIC,
+            ),
             Literal::Bits(text) => {
                 (parse_text(SqlType::BIT, text, self.state).map_err(|error| error.at(at))?, SqlType::BIT)
             }
-            Literal::Integer(text) => match text.parse::<i64>() {
-                Ok(number) if i32::try_from(number).is_ok() => (Datum::Int(number), SqlType::INT4),
-                Ok(number) => (Datum::Int(number), SqlType::INT8),
-                Err(_) => (numeric(text)?, SqlType::NUMERIC),
-            },
+            Literal::Integer(text) => number_literal(text, self.state).map_err(|error| error.at(at))?,
         };
         Ok(Typed::new(Scalar::Constant(value), sql_type, at))
     }
@@ -275,6 +276,15 @@ impl Binder<'_> {
         let scalar = self.add_subquery(Rows { node, outputs: vec![scalar] }, outer_slots, kind);
         Ok(Typed { scalar, sql_type, modifier, collation: collation.implicit(), position: at })
     }
+}
+
+/// Returns the value of a number in a statement, with the narrowest type that holds it.
+pub(crate) fn number_literal(text: &str, state: &SessionState) -> SqlResult<(Datum, SqlType)> {
+    Ok(match text.parse::<i64>() {
+        Ok(number) if i32::try_from(number).is_ok() => (Datum::Int(number), SqlType::INT4),
+        Ok(number) => (Datum::Int(number), SqlType::INT8),
+        Err(_) => (parse_text(SqlType::NUMERIC, text, state)?, SqlType::NUMERIC),
+    })
 }
 
 /// Returns the name that PostgreSQL gives to a result column without an alias.

@@ -120,7 +120,13 @@ impl<'a, 'e> Change<'a, 'e> {
     }
 
     pub(super) fn new_storage(&mut self, owner: u32) -> StorageId {
-        let storage = self.executor.create_storage(owner);
+        let storage = self.executor.create_storage(owner, false);
+        self.created_storages.push(storage);
+        storage
+    }
+
+    pub(super) fn new_index_storage(&mut self, table: u32) -> StorageId {
+        let storage = self.executor.create_storage(table, true);
         self.created_storages.push(storage);
         storage
     }

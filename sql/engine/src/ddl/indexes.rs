@@ -312,7 +312,7 @@ fn key_columns(
 }
 
 pub(super) fn add_secondary_index(change: &mut Change<'_, '_>, oid: u32, index: Index) -> RunResult<()> {
-    let index = Index { storage: Some(change.new_storage(oid)), ..index };
+    let index = Index { storage: Some(change.new_index_storage(oid)), ..index };
     change.table_mut(oid)?.indexes.push(index.clone());
     if !index.is_readable() || change.is_new(oid) {
         return Ok(());

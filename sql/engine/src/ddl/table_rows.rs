@@ -25,7 +25,7 @@ pub(super) fn replace_storage(change: &mut Change<'_, '_>, oid: u32) -> SqlResul
     let mut table = Table::clone(&*change.table(oid)?);
     table.storage = change.new_storage(oid);
     for storage in table.indexes.iter_mut().filter_map(|index| index.storage.as_mut()) {
-        *storage = change.new_storage(oid);
+        *storage = change.new_index_storage(oid);
     }
     for column in &mut table.columns {
         column.missing_value = None;

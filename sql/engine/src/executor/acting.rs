@@ -39,7 +39,7 @@ impl Executor<'_> {
             SessionState { rights, deferred_settings: outer.deferred_settings.clone(), ..outer.copy() };
         let hidden_cursors = state.rights.is_restricted().then(|| {
             state.deferred_settings = Arc::new(ConnectionMutex::new(outer.deferred_settings.lock().clone()));
-            self.effects.borrow_mut().cursors.replace(Arc::default())
+            self.rare_effects().cursors.replace(Arc::default())
         });
         let result = self.nested(&state, Nesting { has_foreign_path, ..self.nesting }, |inner| {
             inner.seen_changes = self.seen_changes;
@@ -49,15 +49,17 @@ impl Executor<'_> {
             result
         });
         if let Some(cursors) = hidden_cursors {
-            self.effects.borrow_mut().cursors = cursors;
+            self.rare_effects().cursors = cursors;
         }
         result
     }
 
     /// Exchanges what two executors have collected for their statement.
     fn swap_progress(&self, other: &Executor<'_>) {
-        self.after_triggers.swap(&other.after_triggers);
-        self.row_memory.swap(&other.row_memory);
-        self.bound_indexes.swap(&other.bound_indexes);
+        if self.rare.get().is_some() || other.rare.get().is_some() {
+            self.rare.after_triggers.swap(&other.rare.after_triggers);
+            self.rare.row_memory.swap(&other.rare.row_memory);
+            self.rare.bound_indexes.swap(&other.rare.bound_indexes);
+        }
     }
 }

@@ -26,8 +26,9 @@ pub(crate) fn estimated_memory(text_bytes: usize) -> usize {
 pub(crate) struct CachedPlan {
     pub(crate) plan: Arc<Plan>,
     pub(crate) assumptions: Assumptions,
-    /// Identifies what the plan depends on: the snapshot's schema, any newer schema, the statistics and the planner's settings.
-    versions: (u64, Option<u64>, u64, Switches),
+    /// Identifies what the plan depends on: the snapshot's schema, any newer schema and the planner's settings.
+    versions: (u64, Option<u64>, Switches),
+    statistics_generation: u64,
     /// The time since boot at which the plan was made.
     made_at: Duration,
     search_path: Arc<[String]>,
@@ -35,9 +36,9 @@ pub(crate) struct CachedPlan {
     _memory: MemoryReservation,
 }
 
-fn versions(state: &SessionState, services: &Services) -> (u64, Option<u64>, u64, Switches) {
+fn versions(state: &SessionState) -> (u64, Option<u64>, Switches) {
     let current = state.rights.schema_update.as_ref().map(|update| update.current.version);
-    (state.schema.version, current, services.statistics.generation(), state.variables.switches())
+    (state.schema.version, current, state.variables.switches())
 }
 
 impl CachedPlan {
@@ -48,8 +49,9 @@ impl CachedPlan {
         covered_bytes: usize,
     ) -> SqlResult<CachedPlan> {
         let (state, services) = (executor.state, executor.services);
-        let (versions, search_path) = (versions(state, services), state.variables.search_path().clone());
-        let assumptions = complete_plan(&mut plan, versions.3, executor)?;
+        let (versions, search_path) = (versions(state), state.variables.search_path().clone());
+        let statistics_generation = services.statistics.generation();
+        let assumptions = complete_plan(&mut plan, versions.2, executor)?;
         let path_bytes: usize = search_path.iter().map(|name| size_of::<String>() + name.len()).sum();
         let _memory =
             services.memory.keep((plan.expanded_bytes + path_bytes).saturating_sub(covered_bytes), 0)?;
@@ -57,6 +59,7 @@ impl CachedPlan {
             plan: Arc::new(plan),
             assumptions,
             versions,
+            statistics_generation,
             made_at: services.clock.time_since_boot(),
             search_path,
             _memory,
@@ -68,9 +71,12 @@ impl CachedPlan {
         let has_same_policies = |used: &SecuredTable| {
             chosen_policies(state, &used.table, used.owner).is_ok_and(|now| now == used.policies)
         };
-        self.versions == versions(state, services)
+        let search_path = state.variables.search_path();
+        self.versions == versions(state)
+            && (self.assumptions.ignores_statistics
+                || self.statistics_generation == services.statistics.generation())
             && self.plan.layout.secured_tables.iter().all(has_same_policies)
-            && self.search_path == *state.variables.search_path()
+            && (Arc::ptr_eq(&self.search_path, search_path) || self.search_path == *search_path)
             && services.clock.time_since_boot() < self.made_at + RECHECK_TIME
     }
 }

@@ -74,7 +74,7 @@ impl Executor<'_> {
                 || self.state.now().max(self.transaction().snapshot_timestamp().cast_signed() + UNIX_EPOCH);
             match (column.is_commit_timestamp, is_pending) {
                 (true, true) => {
-                    _ = self.writer_mut().pending_rows.entry(table.oid).or_default().insert(key.to_vec())
+                    _ = self.writer_mut().rare.pending_rows.entry(table.oid).or_default().insert(key.to_vec())
                 }
                 (true, false) if micros > latest() => {
                     return Err(refusal(format!("column \"{name}\" cannot have a time in the future")));
@@ -92,7 +92,7 @@ impl Executor<'_> {
 
     /// Fails if one of these tables has a placeholder.
     pub(super) fn check_no_placeholders(&self, tables: &BTreeSet<u32>) -> SqlResult<()> {
-        let Some(oid) = tables.iter().find(|oid| self.writer().pending_rows.contains_key(oid)) else {
+        let Some(oid) = tables.iter().find(|oid| self.writer().rare.pending_rows.contains_key(oid)) else {
             return Ok(());
         };
         let name = &self.state.schema.table(*oid)?.name;
@@ -104,7 +104,7 @@ impl Executor<'_> {
     /// Returns what the commit must do about the rows with placeholders.
     pub(crate) fn pending_work(&self) -> RunResult<PendingWork> {
         let (mut work, transaction) = (PendingWork::default(), self.transaction());
-        for (oid, keys) in &self.writer().pending_rows {
+        for (oid, keys) in &self.writer().rare.pending_rows {
             // The transaction may have deleted a row since, or an earlier run of a statement has written it.
             for (key, stored) in keys.iter().filter_map(|key| Some((key, transaction.written_value(key)?))) {
                 self.count_row()?;

@@ -31,7 +31,7 @@ impl Executor<'_> {
     /// Appends the rows of the input to the file that has the block `last`, and returns the new blocks.
     pub(crate) fn spill_input(&self, last: Option<&Extent>) -> RunResult<Vec<Extent>> {
         let mut writer = RowWriter::after(&self.services.spill, last);
-        self.attempts.input.iter().try_for_each(|row| writer.push(row))?;
+        self.attempts.purpose.copied_rows().1.iter().try_for_each(|row| writer.push(row))?;
         Ok(writer.end_run()?)
     }
 

@@ -85,7 +85,7 @@ impl Executor<'_> {
     /// Any later change that violates the key gets a check of its own. So only the locks come earlier.
     pub(super) fn tries_checks_early(&self) -> bool {
         let earlier = self.attempts.earlier_checks.upgrade().map_or(0, |checks| checks.len());
-        earlier + self.effects.borrow().deferred_checks.len() >= MANY_CHECKS
+        earlier + self.effects.borrow().rare.deferred_checks.len() >= MANY_CHECKS
     }
 
     /// Defers the check of a foreign key of `child`. `row` belongs to the parent if that was removed.
@@ -124,7 +124,7 @@ impl Executor<'_> {
 
     fn defer(&self, check: DeferredCheck) -> RunResult<()> {
         self.memory.borrow_mut().add(check.memory_bytes())?;
-        self.effects.borrow_mut().deferred_checks.push(check);
+        self.rare_effects().deferred_checks.push(check);
         Ok(())
     }
 
@@ -165,7 +165,7 @@ impl Executor<'_> {
             .collect::<Result<Vec<_>, _>>()?
             .len()
             > count;
-        if !index.storage.is_some_and(|storage| self.writer().created.contains(&storage)) {
+        if !index.storage.is_some_and(|storage| self.writer().has_created(storage)) {
             self.lock_in(table, &from, LockMode::Update)?;
             self.check(ReadCheck::Range(from, to))?;
         }
@@ -181,7 +181,7 @@ impl Executor<'_> {
             _ => check.table == table.oid,
         };
         let earlier = self.attempts.earlier_checks.upgrade().unwrap_or_default();
-        earlier.iter().chain(&self.effects.borrow().deferred_checks).any(is_of_table)
+        earlier.iter().chain(&self.effects.borrow().rare.deferred_checks).any(is_of_table)
     }
 
     /// Refuses `command` where PostgreSQL certainly has deferred checks for a table. Elsewhere, they still run at the commit.
@@ -198,8 +198,11 @@ impl Executor<'_> {
 
     /// Runs the checks that wait only for the end of their statement. The `earlier` ones belong to other statements.
     pub(super) fn run_due_checks(&self, earlier: usize) -> RunResult<()> {
+        if self.effects.borrow().rare.get().is_none() {
+            return Ok(());
+        }
         let due = Vec::from_iter(
-            self.effects.borrow_mut().deferred_checks.extract_if(earlier.., |check| check.is_due(self.state)),
+            self.rare_effects().deferred_checks.extract_if(earlier.., |check| check.is_due(self.state)),
         );
         self.run_checks(&due)
     }

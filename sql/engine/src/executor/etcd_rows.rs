@@ -56,13 +56,13 @@ impl EtcdReads {
 impl Executor<'_> {
     /// Returns the revision that all reads of the statement see. It has every change from before the statement.
     fn etcd_revision(&self) -> RunResult<i64> {
-        if let Some(revision) = self.attempts.etcd_revision.get() {
+        if let Some(revision) = self.attempts.remembered.etcd_revision.get() {
             return Ok(revision);
-        } else if !self.attempts.has_etcd_barrier.get() {
+        } else if !self.attempts.remembered.has_etcd_barrier.get() {
             self.wait(Wait::Etcd)?;
         }
         let revision = self.state.rights.etcd()?.revision();
-        self.attempts.etcd_revision.set(Some(revision));
+        self.attempts.remembered.etcd_revision.set(Some(revision));
         Ok(revision)
     }
 
@@ -133,8 +133,8 @@ impl Executor<'_> {
         let keys = KeyInterval { start: keys.start.clone(), end: rest.clone().or_else(|| keys.end.clone()) };
         let condition = KeysCondition { keys, revision, count: rows.len() as u64 };
         let writer = self.writer();
-        let (reads, memory) = &mut *writer.etcd_reads.lock();
-        memory.add(reads.add(condition))?;
+        let (reads, memory) = &mut *writer.rare.etcd_reads.lock();
+        memory.get_or_insert_with(|| self.services.memory.reservation()).add(reads.add(condition))?;
         Ok((rows, rest))
     }
 

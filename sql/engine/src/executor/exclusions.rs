@@ -96,7 +96,7 @@ impl Executor<'_> {
                 }
             }
         }
-        if !index.storage.is_some_and(|storage| self.writer().created.contains(&storage)) {
+        if !index.storage.is_some_and(|storage| self.writer().has_created(storage)) {
             self.lock_in(table, &start, LockMode::Update)?;
             let [from, to] = read;
             self.check(ReadCheck::Range(from, to))?;

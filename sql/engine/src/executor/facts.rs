@@ -27,8 +27,9 @@ impl Facts for Executor<'_> {
         };
         let own = self
             .writer()
-            .summaries
-            .get(&table.storage)
+            .rare
+            .get()
+            .and_then(|rare| rare.summaries.get(&table.storage))
             .map(|own| TableStatistics { rows: own.rows, summary: Some(own.clone()) });
         let known = own.or(found.map_err(sql_error)?).unwrap_or(TableStatistics { rows: 0.0, summary: None });
         let rows = known.rows

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, rc::Rc};
 
 use sql_types::Datum;
 
-use super::hash_table::HashState;
+use super::{Rare, hash_table::HashState};
 use crate::{
     interruption::RunResult,
     limits::Reservation,
@@ -29,10 +29,16 @@ pub(super) struct Frame<'p> {
     pub(super) operand: Datum,
     /// The values of [`Scalar::Once`](crate::plan::Scalar::Once) so far, by their numbers.
     pub(super) constants: Vec<Option<Datum>>,
-    /// The tables of hash steps, by the address of the step.
-    pub(super) hash_tables: BTreeMap<usize, HashState>,
     /// Room for a key that is looked up, which saves an allocation for each row.
     pub(super) key: Vec<u8>,
+    pub(super) kept: Rare<KeptResults>,
+}
+
+/// Holds the results of steps and subqueries that a statement uses several times.
+#[derive(Default)]
+pub(super) struct KeptResults {
+    /// The tables of hash steps, by the address of the step.
+    pub(super) hash_tables: BTreeMap<usize, HashState>,
     /// The values of subqueries that are not correlated, by subplan.
     pub(super) values: BTreeMap<usize, (Datum, Reservation)>,
     /// The rows of common tables that are still current, by subplan.
@@ -50,12 +56,8 @@ impl<'p> Frame<'p> {
             slots: vec![Datum::Null; layout.slot_count],
             operand: Datum::Null,
             constants: Vec::new(),
-            hash_tables: BTreeMap::new(),
             key: Vec::new(),
-            values: BTreeMap::new(),
-            common_rows: BTreeMap::new(),
-            working_rows: BTreeMap::new(),
-            system_rows: BTreeMap::new(),
+            kept: Rare::default(),
         }
     }
 

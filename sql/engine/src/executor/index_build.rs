@@ -81,12 +81,12 @@ impl Executor<'_> {
         };
         self.protect_definition(table.oid)?;
         self.show_index_build(table, Some(index), done_rows)?;
-        if self.attempts.was_refused {
+        if self.attempts.remembered.was_refused {
             max_rows = max_rows.min(SMALL_STEP_ROWS);
         }
         let (mut rows, mut bytes) = (Vec::new(), 0);
         self.visit_rows(table, None, (from.clone(), end), &mut |key, stored| {
-            let is_locked = self.attempts.skipped.borrow().contains(&key[..]);
+            let is_locked = self.attempts.is_skipped(&key[..]);
             if is_locked && is_injected!(self.services.injected_bug, InjectedSqlBug::SkipLockedRows) {
                 return Ok(Flow::Continue);
             }
@@ -118,13 +118,13 @@ impl Executor<'_> {
             && max_rows > SMALL_STEP_ROWS
         {
             let [from, to] = [first, last].map(|row| LockInterval::of_key(&row.key, LockMode::Share));
-            self.effects.borrow_mut().optional_locks.push(from.union(&to).to_lock());
+            self.rare_effects().optional_locks.push(from.union(&to).to_lock());
             return self.check(ReadCheck::Range(first.key.to_vec(), [&last.key[..], &[0]].concat()));
         }
         for row in rows {
             self.check(ReadCheck::Key(row.key.to_vec()))?;
             let mut effects = self.effects.borrow_mut();
-            let locks = if max_rows == 1 { &mut effects.locks } else { &mut effects.optional_locks };
+            let locks = if max_rows == 1 { &mut effects.locks } else { &mut effects.rare.optional_locks };
             locks.push((row.key.to_vec(), LockMode::Share));
         }
         Ok(())

@@ -66,7 +66,7 @@ impl Executor<'_> {
         if let NodeKind::Hash(hash) = &join.right.kind
             && !hash.is_shared
         {
-            frame.hash_tables.remove(&address(hash));
+            frame.kept.hash_tables.remove(&address(hash));
         }
         flow
     }
@@ -123,18 +123,19 @@ impl Executor<'_> {
         if !self.holds(&hash.preconditions, frame)? {
             return Ok(Flow::Continue);
         }
-        let table = match frame.hash_tables.entry(address(hash)).or_insert(HashState::Unbuilt { runs: 0 }) {
-            HashState::Built(table) => table.clone(),
-            HashState::Unbuilt { runs } if *runs < hash.direct_runs => {
-                *runs += 1;
-                return self.search_input(hash, frame, consume);
-            }
-            HashState::Unbuilt { .. } => {
-                let table = Rc::new(self.build_table(hash, false, frame)?);
-                frame.hash_tables.insert(address(hash), HashState::Built(table.clone()));
-                table
-            }
-        };
+        let table =
+            match frame.kept.hash_tables.entry(address(hash)).or_insert(HashState::Unbuilt { runs: 0 }) {
+                HashState::Built(table) => table.clone(),
+                HashState::Unbuilt { runs } if *runs < hash.direct_runs => {
+                    *runs += 1;
+                    return self.search_input(hash, frame, consume);
+                }
+                HashState::Unbuilt { .. } => {
+                    let table = Rc::new(self.build_table(hash, false, frame)?);
+                    frame.kept.hash_tables.insert(address(hash), HashState::Built(table.clone()));
+                    table
+                }
+            };
         self.for_each_match(hash, &table, frame, |_, frame| consume(frame))
     }
 

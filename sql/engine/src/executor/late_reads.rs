@@ -6,7 +6,7 @@ use core_types::is_injected;
 use kv::LockMode;
 use sql_types::SqlResult;
 
-use super::{Effects, Executor, ReadCheck, RecordedReads};
+use super::{Effects, Executor, RareEffects, ReadCheck, RecordedReads};
 use crate::{injected_bugs::InjectedSqlBug, variables::Isolation};
 
 #[derive(Default)]
@@ -26,12 +26,12 @@ impl Executor<'_> {
             || is_injected!(self.services.injected_bug, InjectedSqlBug::KeepLateReads)
         {
             return false;
-        } else if self.attempts.has_new_lock.get() {
+        } else if self.attempts.since_snapshot.has_new_lock.get() {
             return true;
         }
         let large_locks = self.large_locks(&self.effects.borrow());
-        let Effects { locks, immediate_locks, optional_locks, late_reads, .. } =
-            &mut *self.effects.borrow_mut();
+        let Effects { locks, rare, .. } = &mut *self.effects.borrow_mut();
+        let RareEffects { immediate_locks, optional_locks, late_reads, .. } = &mut **rare;
         // No transaction keeps a lock of the mode `Presence`.
         let is_held =
             |(key, mode): &&(Vec<u8>, _)| *mode == LockMode::Presence || self.transaction().holds(key, *mode);
@@ -60,7 +60,7 @@ impl Executor<'_> {
         if self.is_serializable() {
             return self.check(read);
         }
-        let reads = &mut self.effects.borrow_mut().late_reads.reads;
+        let reads = &mut self.rare_effects().late_reads.reads;
         reads.add(read, &self.services.spill, &mut self.memory.borrow_mut())
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kv::{LockInterval, LockMode};
 
-use super::{Effects, Executor};
+use super::{Effects, Executor, effects::TouchedData};
 use crate::{
     keys::{STORAGE_PREFIX_BYTES, storage_prefix, table_prefix},
     schema::Table,
@@ -37,18 +37,24 @@ impl ChangedRows {
     }
 }
 
+/// Lists the tables with very many changed rows, each after its OID.
+fn large_changes(touched: Option<&TouchedData>) -> impl Iterator<Item = (&u32, &ChangedRows)> {
+    let all = touched.into_iter().flat_map(|touched| &touched.changed_rows);
+    all.filter(|(_, changed)| !changed.prefixes.is_empty())
+}
+
 impl Executor<'_> {
     /// Counts a lock that a change of `table` asks for, and returns whether the run must take it.
     ///
     /// A statement that changes very many existing rows locks intervals instead. Other statements stop locking rows
     /// when their transaction has `MAX_ROW_LOCKS` locks. A concurrent change of an unlocked row then fails the commit.
     pub(super) fn needs_row_lock(&self, table: &Table, key: &[u8], mode: LockMode) -> bool {
-        let Effects { locks, changed_rows, late_reads, .. } = &mut *self.effects.borrow_mut();
+        let Effects { locks, touched, rare, .. } = &mut *self.effects.borrow_mut();
         if mode == LockMode::Presence {
             // Without this lock, a statement finds the key in use although an open transaction is removing it.
             return locks.len() < 2 * MAX_ROW_LOCKS;
         }
-        let changed = changed_rows.entry(table.oid).or_default();
+        let changed = touched.get_or_insert_default().changed_rows.entry(table.oid).or_default();
         if matches!(mode, LockMode::NoKeyUpdate | LockMode::Removal) {
             changed.count += 1;
             if changed.count == MAX_ROW_LOCKS {
@@ -63,7 +69,7 @@ impl Executor<'_> {
                 first.into_iter().for_each(|at| changed.cover(&locks[at].0, locks[at].1));
                 let replaced = locks.extract_if(first.map_or(0, |at| at + 1).., |lock| is_replaced(lock));
                 replaced.for_each(|(key, mode)| changed.cover(&key, mode));
-                late_reads.held_counts = [0; 3];
+                rare.late_reads.held_counts = [0; 3];
             }
         }
         let is_needed =
@@ -79,12 +85,15 @@ impl Executor<'_> {
     /// These are usually intervals. If writes outside the intervals could restart the statement again and again, the
     /// statement locks whole tables instead.
     pub(super) fn large_locks(&self, effects: &Effects) -> Vec<(Vec<u8>, LockMode)> {
-        let locks = Vec::from_iter(effects.changed_rows.values().flat_map(ChangedRows::locks));
+        let locks = Vec::from_iter(
+            large_changes(effects.touched.as_deref()).flat_map(|(_, changed)| changed.locks()),
+        );
         let is_protected = || {
-            effects.late_reads.reads.is_empty()
+            effects.rare.late_reads.reads.is_empty()
                 && locks.iter().all(|(key, mode)| self.transaction().holds(key, *mode))
         };
-        let are_enough = || !self.is_serializable() && (!self.attempts.has_conflicted || is_protected());
+        let are_enough =
+            || !self.is_serializable() && (!self.attempts.remembered.has_conflicted || is_protected());
         if locks.is_empty() || are_enough() {
             return locks;
         }
@@ -93,24 +102,27 @@ impl Executor<'_> {
 
     /// Returns exclusive locks of the tables with very many changed rows.
     fn table_locks(&self, effects: &Effects) -> Vec<(Vec<u8>, LockMode)> {
-        let large = effects.changed_rows.iter().filter(|(_, changed)| !changed.prefixes.is_empty());
+        let large = large_changes(effects.touched.as_deref());
         large.map(|(oid, _)| (self.definition_key(*oid), LockMode::Exclusive)).collect()
     }
 
     /// Adds the [`Executor::large_locks`] to the locks of a run that has ended.
     pub(super) fn add_large_locks(&self, effects: &mut Effects) {
+        if large_changes(effects.touched.as_deref()).next().is_none() {
+            return;
+        }
         let tables = self.table_locks(effects);
         if self.large_locks(effects) == tables {
             // The statement must not wait for the stronger lock of a table while it has the weaker one.
             effects.locks.splice(..0, tables);
             return;
         }
-        for changed in effects.changed_rows.values() {
+        for (_, changed) in large_changes(effects.touched.as_deref()) {
             let is_own =
                 |(key, _): &(Vec<u8>, _)| changed.prefixes.iter().any(|prefix| key.starts_with(prefix));
             let first = effects.locks.iter().position(is_own).unwrap_or(effects.locks.len());
             effects.locks.splice(first..first, changed.locks());
         }
-        effects.deadlock_locks = tables;
+        effects.rare.deadlock_locks = tables;
     }
 }

@@ -4,7 +4,7 @@ use kv::LockMode;
 use sql_syntax::ast::{LockWait, QualifiedName, TableLockMode};
 use sql_types::{Datum, SqlError, SqlResult, SqlState};
 
-use super::{Executor, ReadCheck, frame::Frame, lock_intervals::MAX_ROW_LOCKS};
+use super::{Executor, Purpose, ReadCheck, frame::Frame, lock_intervals::MAX_ROW_LOCKS};
 use crate::{
     interruption::{LockName, RunResult, Wait, lock_not_available},
     keys::{Users, advisory_key, definition_key, lock_mark_key, prefix_range, use_key, users_key},
@@ -22,7 +22,7 @@ impl Executor<'_> {
     /// Works like [`Executor::lock`], and limits the waits of the statement.
     pub(crate) fn lock_within(&self, key: Vec<u8>, mode: LockMode, timeout: std::time::Duration) {
         self.lock(key, mode);
-        self.effects.borrow_mut().lock_timeout = Some(timeout);
+        self.rare_effects().lock_timeout = Some(timeout);
     }
 
     /// Lets the statement fail if a temporary object of another session needs a definition that it drops.
@@ -32,7 +32,7 @@ impl Executor<'_> {
         }
         let database = self.state.schema.database.oid;
         let users = users_key(database, Users::TemporaryObjects(oid));
-        self.effects.borrow_mut().immediate_locks.push((users, LockMode::AccessExclusive));
+        self.rare_effects().immediate_locks.push((users, LockMode::AccessExclusive));
         let mark = lock_mark_key(database, oid);
         let is_marked = is_table && self.transaction().get(&mark, self.tier)?.is_some();
         if is_marked { self.write(mark, None) } else { Ok(()) }
@@ -42,7 +42,7 @@ impl Executor<'_> {
     ///
     /// Such locks only prevent conflicts, so they end at [`MAX_ROW_LOCKS`].
     pub(super) fn lock_read(&self, key: &[u8]) -> SqlResult<()> {
-        if self.attempts.is_exclusive {
+        if matches!(self.attempts.purpose, Purpose::ExclusiveRead) {
             self.check(ReadCheck::Key(key.to_vec()))?;
         } else if !self.writer().locks_reads {
             return Ok(());
@@ -65,7 +65,7 @@ impl Executor<'_> {
 
     /// Locks a definition, or checks it if there is no mode. The statements of a loop do that only once.
     pub(super) fn use_definition(&self, oid: u32, mode: Option<LockMode>) -> SqlResult<()> {
-        let is_new = self.effects.borrow_mut().used_definitions.insert((oid, mode));
+        let is_new = self.effects.borrow_mut().touch().used_definitions.insert((oid, mode));
         match mode {
             _ if !is_new => {}
             Some(mode) => self.lock(self.definition_key(oid), mode),
@@ -84,7 +84,7 @@ impl Executor<'_> {
         let mode = lock_mode(mode);
         for name in names {
             for oid in lockable_tables(self.state, name, mode)? {
-                if mode == LockMode::AccessExclusive && self.effects.borrow_mut().closed_tables.insert(oid) {
+                if mode == LockMode::AccessExclusive && self.rare_effects().closed_tables.insert(oid) {
                     let readers = users_key(self.state.schema.database.oid, Users::Readers(oid));
                     if !waits {
                         self.lock_at_once(&readers, mode, &format!("relation \"{}\"", name.name))?;
@@ -108,7 +108,7 @@ impl Executor<'_> {
 
     /// Takes a lock of `NOWAIT` within a function, whose handlers may expect the error.
     fn lock_at_once(&self, key: &[u8], mode: LockMode, object: &str) -> RunResult<()> {
-        let is_refused = self.attempts.skipped.borrow().contains(key);
+        let is_refused = self.attempts.is_skipped(key);
         if is_refused || !self.try_lock(key, mode)? { Err(lock_not_available(object).into()) } else { Ok(()) }
     }
 
@@ -138,7 +138,7 @@ impl Executor<'_> {
 
     /// Lets the session lock a definition if this run fails. An open transaction may be removing the cause.
     pub(crate) fn lock_after_failure(&self, oid: u32, mode: LockMode) {
-        self.effects.borrow_mut().failure_locks.insert(self.definition_key(oid), mode);
+        self.rare_effects().failure_locks.insert(self.definition_key(oid), mode);
     }
 
     /// Makes a claim. If another transaction has it, the statement waits.
@@ -149,10 +149,10 @@ impl Executor<'_> {
 
     /// Makes a claim, unless an open transaction has it.
     pub(crate) fn try_claim(&self, key: Vec<u8>) -> RunResult<bool> {
-        if self.attempts.skipped.borrow().contains(&key) || !self.try_lock(&key, LockMode::Update)? {
+        if self.attempts.is_skipped(&key) || !self.try_lock(&key, LockMode::Update)? {
             return Ok(false);
         }
-        self.effects.borrow_mut().optional_locks.push((key.clone(), LockMode::Update));
+        self.rare_effects().optional_locks.push((key.clone(), LockMode::Update));
         self.write(key, None).map(|()| true)
     }
 
@@ -169,8 +169,8 @@ impl Executor<'_> {
                 self.lock_at_once(key, *mode, "row")?;
             }
             // The first run assumes that all rows are free. After a refusal, each row is tried when it is reached.
-            let is_tried = *wait == LockWait::SkipLocked && self.attempts.was_refused;
-            if self.attempts.skipped.borrow().contains(key) || (is_tried && !self.try_lock(key, *mode)?) {
+            let is_tried = *wait == LockWait::SkipLocked && self.attempts.remembered.was_refused;
+            if self.attempts.is_skipped(key) || (is_tried && !self.try_lock(key, *mode)?) {
                 return Ok(false);
             }
         }
@@ -180,16 +180,16 @@ impl Executor<'_> {
             let check = if *mode == LockMode::KeyShare { ReadCheck::NotDeleted } else { ReadCheck::Key };
             self.check(check(key.clone()))?;
             if *wait != LockWait::SkipLocked && !self.transaction().holds(&key, *mode) {
-                self.attempts.has_explicit_lock.set(true);
+                self.attempts.since_snapshot.has_explicit_lock.set(true);
             }
             let mut effects = self.effects.borrow_mut();
             if *mode == LockMode::KeyShare {
-                effects.key_shared_rows.push(key.clone());
+                effects.rare.key_shared_rows.push(key.clone());
             }
             match wait {
                 LockWait::Wait => effects.locks.push((key, *mode)),
-                LockWait::NoWait => effects.immediate_locks.push((key, *mode)),
-                LockWait::SkipLocked => effects.optional_locks.push((key, *mode)),
+                LockWait::NoWait => effects.rare.immediate_locks.push((key, *mode)),
+                LockWait::SkipLocked => effects.rare.optional_locks.push((key, *mode)),
             }
         }
         Ok(true)
@@ -209,7 +209,8 @@ impl Executor<'_> {
             AdvisoryCall::Lock { is_shared, is_of_transaction, waits } => {
                 let name = LockName { key, is_shared };
                 let is_held = locks().is_held(&name);
-                let is_refused = !waits && self.attempts.refused_advisory_locks.borrow().contains(&name);
+                let is_refused =
+                    !waits && self.attempts.remembered.refused_advisory_locks.borrow().contains(&name);
                 let is_taken = is_held || (!is_refused && self.wait(Wait::Advisory(name.clone(), waits))?);
                 if is_taken {
                     locks().lock(name, is_of_transaction);
@@ -241,7 +242,7 @@ impl Executor<'_> {
         // `SKIP LOCKED` may pass all rows of another statement's interval. The next run can try them again.
         if is_granted
             || !matches!(wait, Wait::RowLock(..))
-            || self.attempts.skipped.borrow().len() < MAX_ROW_LOCKS
+            || self.attempts.remembered.skipped.borrow().len() < MAX_ROW_LOCKS
         {
             self.attempts.record(wait, is_granted);
             self.memory.borrow_mut().add(128)?;

@@ -7,7 +7,7 @@
 use std::{
     cell::{Cell, RefCell},
     collections::BTreeMap,
-    ops::Bound,
+    ops::{Bound, Deref},
     sync::Arc,
 };
 
@@ -17,9 +17,8 @@ use kv::KvTransaction;
 use sql_types::{SqlError, SqlResult, SqlState, count_long_work};
 
 use super::{
-    Executor,
+    Executor, Rare,
     frame::{Flow, for_each},
-    large_values::LargeValues,
     scan::RowVisitor,
 };
 use crate::{
@@ -54,6 +53,29 @@ pub(super) struct Nesting<'a> {
     pub(super) reads_late: bool,
     /// Measures the stack that was used since the client's statement began.
     pub(super) start: StackLimit,
+}
+
+/// A value that the executor of the client's statement owns, and that nested executors borrow.
+pub(super) enum Shared<'a, T> {
+    Own(T),
+    Borrowed(&'a T),
+}
+
+impl<T> Shared<'_, T> {
+    fn lend(&self) -> Shared<'_, T> {
+        Shared::Borrowed(self.deref())
+    }
+}
+
+impl<T> Deref for Shared<'_, T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        match self {
+            Shared::Own(value) => value,
+            Shared::Borrowed(value) => value,
+        }
+    }
 }
 
 /// A statement during which others may run.
@@ -101,12 +123,9 @@ impl Executor<'_> {
             nesting,
             allows_changes: Cell::new(allows_changes),
             seen_changes,
-            effects: self.effects.clone(),
-            memory: self.memory.clone(),
-            row_memory: RefCell::new(self.services.memory.reservation()),
-            after_triggers: RefCell::default(),
-            large_values: RefCell::new(LargeValues::new(&self.services.memory)),
-            bound_indexes: RefCell::default(),
+            effects: self.effects.lend(),
+            memory: self.memory.lend(),
+            rare: Rare::default(),
             measurements: None,
             stack: StackLimit::here(),
         })
@@ -166,7 +185,7 @@ impl Executor<'_> {
             );
             return Err(SqlError::new(SqlState::OBJECT_IN_USE, message));
         }
-        effects.schema = Some(schema);
+        effects.rare.schema = Some(schema);
         Ok(())
     }
 

@@ -10,12 +10,17 @@ use sql_syntax::{
 };
 use sql_types::{SqlError, SqlResult, SqlState, SqlType, TypeTree};
 
-use super::{CachedPlan, estimated_memory};
+use super::{CachedPlan, estimated_memory, templates::FilledTemplate};
 use crate::{activity::shown_text, results::ResultColumn};
 
 /// A statement with correct syntax. Its clones share one cached plan.
 #[derive(Clone, Debug)]
-pub struct ParsedStatement(pub(crate) Option<Arc<Parsed>>);
+pub struct ParsedStatement {
+    /// `None` for an empty text.
+    pub(crate) tree: Option<Arc<Parsed>>,
+    /// Holds the statement's literals, if `tree` is that of a template.
+    pub(crate) filled: Option<Arc<FilledTemplate>>,
+}
 
 #[derive(Debug)]
 pub(crate) struct Parsed {
@@ -48,7 +53,7 @@ pub enum StatementKind {
 impl ParsedStatement {
     /// Returns the statement of an empty text.
     pub fn empty() -> ParsedStatement {
-        ParsedStatement(None)
+        ParsedStatement { tree: None, filled: None }
     }
 
     /// Returns a statement that has no text. A name in it may be longer than the parser allows.
@@ -59,17 +64,17 @@ impl ParsedStatement {
 
     /// Returns the name of each parameter in lower case, if the statement is GoogleSQL.
     pub fn parameter_names(&self) -> &[String] {
-        self.0.as_ref().map_or(&[], |parsed| &parsed.parameter_names)
+        self.tree.as_ref().map_or(&[], |parsed| &parsed.parameter_names)
     }
 
     /// Returns the name of the change stream that the text reads. Executing the statement only computes that call's arguments.
     pub fn change_stream(&self) -> Option<&str> {
-        self.0.as_ref()?.change_stream.as_deref()
+        self.tree.as_ref()?.change_stream.as_deref()
     }
 
     /// Returns the kind of the statement.
     pub fn kind(&self) -> StatementKind {
-        match self.0.as_ref().map(|parsed| &parsed.statement) {
+        match self.tree.as_ref().map(|parsed| &parsed.statement) {
             Some(Statement::Query(_)) => StatementKind::Query,
             Some(Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_)) => StatementKind::Change,
             Some(Statement::Schema(change)) if crate::command_names::must_run_alone(change).is_none() => {
@@ -82,7 +87,7 @@ impl ParsedStatement {
     /// Returns the cursor and the number of rows if the statement is `MOVE`. The name may be that of a portal, which
     /// only the protocol knows.
     pub fn moved_cursor(&self) -> Option<(&str, Option<u64>)> {
-        match &self.0.as_ref()?.statement {
+        match &self.tree.as_ref()?.statement {
             Statement::Fetch { cursor, direction, count, is_move: true } => {
                 Some((cursor, direction.next_rows(*count)?))
             }
@@ -91,7 +96,17 @@ impl ParsedStatement {
     }
 
     pub(crate) fn new(statement: Statement, text_bytes: usize, shown_text: Arc<str>) -> ParsedStatement {
-        ParsedStatement::in_dialect(Dialect::Postgresql, statement, Vec::new(), text_bytes, shown_text)
+        ParsedStatement::of_tree(Parsed::new(statement, text_bytes, shown_text))
+    }
+
+    pub(crate) fn of_tree(tree: Arc<Parsed>) -> ParsedStatement {
+        ParsedStatement { tree: Some(tree), filled: None }
+    }
+}
+
+impl Parsed {
+    pub(crate) fn new(statement: Statement, text_bytes: usize, shown_text: Arc<str>) -> Arc<Parsed> {
+        Parsed::in_dialect(Dialect::Postgresql, statement, Vec::new(), text_bytes, shown_text)
     }
 
     pub(crate) fn in_dialect(
@@ -100,15 +115,15 @@ impl ParsedStatement {
         parameter_names: Vec<String>,
         text_bytes: usize,
         shown_text: Arc<str>,
-    ) -> ParsedStatement {
-        ParsedStatement(Some(Arc::new(Parsed {
+    ) -> Arc<Parsed> {
+        Arc::new(Parsed {
             change_stream: sql_syntax::take_stream_query(dialect, &mut statement),
             statement,
             parameter_names,
             text_bytes,
             shown_text,
             plan: ConnectionMutex::new(None),
-        })))
+        })
     }
 }
 
@@ -164,21 +179,24 @@ impl PreparedSql {
 
     /// Returns whether the statement is a query that locks nothing, never waits, and has no effects.
     pub fn is_plain_query(&self) -> bool {
-        let Some(parsed) = &self.parsed.0 else { return false };
+        let Some(parsed) = &self.parsed.tree else { return false };
         matches!(parsed.statement, Statement::Query(_))
             && parsed.plan.lock().as_ref().is_some_and(|(known, _)| known.plan.is_plain_query())
     }
 
     pub(crate) fn statement(&self) -> Option<&Statement> {
-        self.parsed.0.as_ref().map(|parsed| &parsed.statement)
+        self.parsed.tree.as_ref().map(|parsed| &parsed.statement)
     }
 
     pub(crate) fn shown_text(&self) -> Option<Arc<str>> {
-        self.parsed.0.as_ref().map(|parsed| parsed.shown_text.clone())
+        match &self.parsed.filled {
+            Some(filled) => Some(filled.shown_text.clone()),
+            None => self.parsed.tree.as_ref().map(|parsed| parsed.shown_text.clone()),
+        }
     }
 
     pub(crate) fn memory_bytes(&self) -> usize {
-        let text_bytes = self.parsed.0.as_ref().map_or(0, |parsed| parsed.text_bytes);
+        let text_bytes = self.parsed.tree.as_ref().map_or(0, |parsed| parsed.text_bytes);
         estimated_memory(text_bytes) + 32 * self.parameter_types.len()
     }
 

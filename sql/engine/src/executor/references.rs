@@ -313,7 +313,7 @@ impl Executor<'_> {
             &parent_key(parent, key, &key.columns, &row.values)?,
             &self.writer().id().to_be_bytes(),
         );
-        if self.writer().created.contains(&home.storage) {
+        if self.writer().has_created(home.storage) {
             return Ok(true);
         }
         // `FOR UPDATE` locks the key of the row, so that key is locked too. All writers lock it before the entry.

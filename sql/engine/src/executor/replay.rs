@@ -20,13 +20,13 @@ impl Executor<'_> {
     pub(super) fn as_in_earlier_runs(&self, function: &'static str, value: Datum) -> Datum {
         let mut effects = self.effects.borrow_mut();
         if let Datum::Timestamp(now) = value {
-            effects.has_read_clock = true;
-            let skipped_later = self.attempts.slept.get().saturating_sub(effects.sleep);
+            effects.rare.has_read_clock = true;
+            let skipped_later = self.attempts.remembered.slept.get().saturating_sub(effects.rare.sleep);
             return Datum::Timestamp(now - skipped_later.as_micros() as i64);
         }
-        let mut all = self.attempts.random_values.borrow_mut();
+        let mut all = self.attempts.remembered.random_values.borrow_mut();
         let (earlier, used) =
-            (all.entry(function).or_default(), effects.used_random_values.entry(function).or_default());
+            (all.entry(function).or_default(), effects.rare.used_random_values.entry(function).or_default());
         if *used == MAX_RANDOM_VALUES {
             return value;
         } else if *used == earlier.len() {
@@ -40,12 +40,13 @@ impl Executor<'_> {
     ///
     /// A function then gets a new snapshot, because it may be waiting for a commit. That needs a new run, so the intervals double.
     pub(super) fn sleep(&self, time: Duration) -> RunResult<()> {
-        self.effects.borrow_mut().sleep += time;
-        let rest = self.effects.borrow().sleep.saturating_sub(self.attempts.slept.get());
+        self.rare_effects().sleep += time;
+        let rest = self.effects.borrow().rare.sleep.saturating_sub(self.attempts.remembered.slept.get());
         if !rest.is_zero() {
             self.wait(Wait::Sleep(rest))?;
         }
-        let (slept, earlier) = (self.attempts.slept.get(), &self.attempts.slept_before_snapshot);
+        let (slept, earlier) =
+            (self.attempts.remembered.slept.get(), &self.attempts.remembered.slept_before_snapshot);
         let may_refresh =
             self.locals().is_some() && self.state.variables.isolation() == Isolation::ReadCommitted;
         if may_refresh && slept > 2 * earlier.get() {
@@ -60,10 +61,13 @@ impl Attempts {
     /// Corrects the clock for the next run, if a complete run has skipped fewer sleeps than its clock has assumed.
     /// Returns whether it has done so, which happens at most once.
     pub(crate) fn correct_clock(&mut self, effects: &Effects) -> bool {
-        let is_behind =
-            effects.has_read_clock && effects.sleep < self.slept.get() && !self.has_corrected_clock;
+        let Some(remembered) = self.remembered.get_mut() else { return false };
+        let is_behind = effects.rare.has_read_clock
+            && effects.rare.sleep < remembered.slept.get()
+            && !remembered.has_corrected_clock;
         if is_behind {
-            (self.slept, self.has_corrected_clock) = (effects.sleep.into(), true);
+            remembered.slept.set(effects.rare.sleep);
+            remembered.has_corrected_clock = true;
         }
         is_behind
     }

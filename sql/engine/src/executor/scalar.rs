@@ -1,6 +1,6 @@
 //! Evaluates expressions. A NULL boolean means "unknown", as SQL's three-valued logic demands.
 
-use std::time::Duration;
+use std::{sync::LazyLock, time::Duration};
 
 use sql_functions::{FunctionBody, FunctionCall, ResolvedFunction};
 use sql_syntax::Dialect;
@@ -210,8 +210,8 @@ impl Executor<'_> {
 
     /// Evaluates an expression of a table's definition, whose slots are the values of `row`.
     pub(super) fn value_for_row(&self, scalar: &Scalar, row: &mut Vec<Datum>) -> RunResult<Datum> {
-        let layout = Layout::default();
-        let mut frame = Frame { slots: std::mem::take(row), ..Frame::new(&layout) };
+        static NO_LAYOUT: LazyLock<Layout> = LazyLock::new(Layout::default);
+        let mut frame = Frame { slots: std::mem::take(row), ..Frame::new(&NO_LAYOUT) };
         let value = self.value(scalar, &mut frame);
         *row = frame.slots;
         value
@@ -315,7 +315,7 @@ impl Executor<'_> {
     }
 
     fn subquery(&self, subquery: &Subquery, frame: &mut Frame<'_>) -> RunResult<Datum> {
-        if let Some((value, _)) = frame.values.get(&subquery.subplan) {
+        if let Some((value, _)) = frame.kept.values.get(&subquery.subplan) {
             return Ok(value.clone());
         }
         let subplan = &frame.layout.subplans[subquery.subplan];
@@ -360,7 +360,7 @@ impl Executor<'_> {
             }
         };
         if !subplan.is_correlated {
-            frame.values.insert(subquery.subplan, (value.clone(), memory));
+            frame.kept.values.insert(subquery.subplan, (value.clone(), memory));
         }
         Ok(value)
     }
@@ -384,9 +384,9 @@ impl Executor<'_> {
             SpecialFunction::Notify => {
                 let [channel, payload] = [0, 1].map(|position| values[position].as_str().unwrap_or_default());
                 let notification = Notification::new(channel, payload, self.state.process_id)?;
-                if self.effects.borrow().notifications.last() != Some(&notification) {
+                if self.effects.borrow().rare.notifications.last() != Some(&notification) {
                     self.memory.borrow_mut().add(notification.memory_bytes())?;
-                    self.effects.borrow_mut().notifications.push(notification);
+                    self.rare_effects().notifications.push(notification);
                 }
                 "".into()
             }

@@ -40,6 +40,7 @@ impl Executor<'_> {
         self.lock_read(key)?;
         match read_view {
             Some(read_view) => self.old_value(read_view, key),
+            None if self.seen_changes > 0 => Ok(self.transaction().get_for_update(key, self.tier)?),
             None => Ok(self.transaction().get(key, self.tier)?),
         }
     }

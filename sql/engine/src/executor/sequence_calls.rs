@@ -48,7 +48,7 @@ impl Executor<'_> {
         }
         let mut effects = self.effects.borrow_mut();
         if let Some((_, number, is_used)) =
-            effects.set_values.iter_mut().find(|(other, ..)| other.oid == sequence.oid)
+            effects.rare.set_values.iter_mut().find(|(other, ..)| other.oid == sequence.oid)
         {
             // The session sets the sequence only after the statement, and then to the last of these numbers.
             let next = if *is_used { number.checked_add(sequence.increment) } else { Some(*number) };
@@ -73,7 +73,7 @@ impl Executor<'_> {
             && !sequence.is_bit_reversed
             && !is_temporary(sequence.oid)
             && self.state.rights.store.catalog.cluster().nodes.len() != 1;
-        if may_be_late && !self.attempts.has_commit_barrier.get() {
+        if may_be_late && !self.attempts.remembered.has_commit_barrier.get() {
             self.wait(Wait::Commits)?;
         }
         let read = || match may_be_late {
@@ -82,17 +82,22 @@ impl Executor<'_> {
         };
 
         let mut effects = self.effects.borrow_mut();
-        let used = effects.used_numbers.entry(sequence.storage).or_default();
+        let used = effects.rare.used_numbers.entry(sequence.storage).or_default();
         self.memory.borrow_mut().add(16)?;
-        let number =
-            self.attempts.drawn.borrow_mut().next(&self.services.sequences, sequence, *used, read)?;
+        let number = self.attempts.remembered.drawn.borrow_mut().next(
+            &self.services.sequences,
+            sequence,
+            *used,
+            read,
+        )?;
         *used += 1;
         Ok(number)
     }
 
     fn with_sequence_values<T>(&self, body: impl FnOnce(&mut SequenceValues) -> T) -> T {
-        let values = &mut self.effects.borrow_mut().sequence_values;
-        body(values.get_or_insert_with(|| SequenceValues::clone(&self.attempts.sequence_values)))
+        let values = &mut self.rare_effects().sequence_values;
+        let earlier = self.attempts.sequence_values.as_deref();
+        body(values.get_or_insert_with(|| earlier.cloned().unwrap_or_default()))
     }
 
     /// Calls a function of sequences. No argument is NULL.
@@ -144,7 +149,7 @@ impl Executor<'_> {
         if is_used {
             self.with_sequence_values(|values| values.by_oid.insert(sequence.oid, number));
         }
-        let calls = &mut self.effects.borrow_mut().set_values;
+        let calls = &mut self.rare_effects().set_values;
         calls.retain(|(other, ..)| other.oid != sequence.oid);
         calls.push((sequence.clone(), number, is_used));
         Ok(number)

@@ -64,8 +64,9 @@ impl Executor<'_> {
                 self.produce([Ok(values)], slots.start, frame, consume)
             }),
             NodeKind::Input { slots } => {
-                let spilled = read_rows(&self.attempts.spilled_input).map(|row| row.map(Cow::Owned));
-                let recent = self.attempts.input.iter().map(|row| Ok(Cow::Borrowed(&row[..])));
+                let (spilled, recent) = self.attempts.purpose.copied_rows();
+                let spilled = read_rows(spilled).map(|row| row.map(Cow::Owned));
+                let recent = recent.iter().map(|row| Ok(Cow::Borrowed(&row[..])));
                 self.produce(spilled.chain(recent), slots.start, frame, consume)
             }
             NodeKind::Scan(scan) => self.scan(scan, frame, consume),
@@ -74,7 +75,7 @@ impl Executor<'_> {
             }
             NodeKind::Common { subplan, slots, .. } => self.common(*subplan, slots.start, frame, consume),
             NodeKind::Working { marker, slots } => {
-                let working = frame.working_rows.get(marker).cloned();
+                let working = frame.kept.working_rows.get(marker).cloned();
                 self.produce(working.iter().flat_map(|working| working.iter()), slots.start, frame, consume)
             }
             NodeKind::Filter { input, conditions } => self.run(input, frame, &mut |frame| {
@@ -103,7 +104,7 @@ impl Executor<'_> {
             }
             NodeKind::Renew { input, subplans } => {
                 let layout = frame.layout;
-                frame.common_rows.retain(|subplan, _| {
+                frame.kept.common_rows.retain(|subplan, _| {
                     !subplans.contains(subplan) || layout.subplans[*subplan].change.is_some()
                 });
                 self.run(input, frame, consume)
@@ -138,13 +139,13 @@ impl Executor<'_> {
     }
 
     fn system_rows(&self, relation: &SystemRelation, frame: &mut Frame<'_>) -> RunResult<Rc<KeptRows>> {
-        if let Some(rows) = frame.system_rows.get(&relation.oid) {
+        if let Some(rows) = frame.kept.system_rows.get(&relation.oid) {
             return Ok(rows.clone());
         }
         count_long_work()?;
         let mut buffer = RowBuffer::new(&self.services.spill);
         relation.rows(self.state, self)?.into_iter().try_for_each(|row| buffer.push(row))?;
-        Ok(frame.system_rows.entry(relation.oid).or_insert(Rc::new(buffer.finish()?)).clone())
+        Ok(frame.kept.system_rows.entry(relation.oid).or_insert(Rc::new(buffer.finish()?)).clone())
     }
 
     /// Produces the rows of a common table. If they are locked or recursive, their only reader computes those that it takes.
@@ -155,7 +156,7 @@ impl Executor<'_> {
         frame: &mut Frame<'p>,
         consume: Consumer<'_, 'p>,
     ) -> RunResult<Flow> {
-        if let Some(known) = frame.common_rows.get(&position).cloned() {
+        if let Some(known) = frame.kept.common_rows.get(&position).cloned() {
             return self.produce(known.iter(), first_slot, frame, consume);
         }
         let Subplan { rows, is_correlated, is_lazy, is_renewed, readers, .. } =
@@ -169,7 +170,7 @@ impl Executor<'_> {
         })?;
         let buffer = Rc::new(buffer.finish()?);
         if (!is_correlated || *is_renewed) && flow == Flow::Continue {
-            frame.common_rows.insert(position, buffer.clone());
+            frame.kept.common_rows.insert(position, buffer.clone());
         }
         if is_lazy { Ok(flow) } else { self.produce(buffer.iter(), first_slot, frame, consume) }
     }
@@ -346,7 +347,7 @@ impl Executor<'_> {
             if flow == Flow::Stop || round.count == 0 {
                 return Ok(flow);
             }
-            frame.working_rows.insert(recursive.marker, Rc::new(round));
+            frame.kept.working_rows.insert(recursive.marker, Rc::new(round));
             round = self.collect(&recursive.step, frame)?;
         }
     }

@@ -17,7 +17,7 @@ use crate::{
     etcd_table::is_etcd_key,
     index_entries::{IndexEntry, index_prefix, split_value, unique_key},
     interruption::RunResult,
-    keys::{storage_prefix, summary_key},
+    keys::{storage_number, storage_prefix, summary_key},
     plan::Scalar,
     rows::{StoredRow, encode},
     schema::{Index, StorageId, Table, is_temporary},
@@ -40,18 +40,17 @@ impl RowIds {
 }
 
 impl Executor<'_> {
-    pub(crate) fn create_storage(&self, owner: u32) -> StorageId {
+    pub(crate) fn create_storage(&self, owner: u32, is_index: bool) -> StorageId {
         let (mut numbers, mut effects) =
-            (self.attempts.storage_numbers.borrow_mut(), self.effects.borrow_mut());
+            (self.attempts.remembered.storage_numbers.borrow_mut(), self.rare_effects());
         if effects.used_storage_numbers == numbers.len() {
-            // The highest number belongs to the keys of references.
-            numbers.push(self.state.entropy.id().min(u64::MAX - 1));
+            numbers.push(self.state.entropy.id());
         }
-        let number = numbers[effects.used_storage_numbers];
+        let number = storage_number(numbers[effects.used_storage_numbers], is_index);
         effects.used_storage_numbers += 1;
         let storage = StorageId { database: self.state.schema.database.oid, owner, number };
         self.transaction_mut().create_prefix(storage_prefix(storage));
-        self.writer_mut().created.insert(storage);
+        self.writer_mut().rare.created.insert(storage);
         storage
     }
 
@@ -60,12 +59,12 @@ impl Executor<'_> {
         if !is_temporary(storage.owner) {
             self.transaction_mut().drop_prefix(summary_key(storage));
         }
-        self.writer_mut().dropped.insert(storage);
+        self.writer_mut().rare.dropped.insert(storage);
     }
 
     /// Locks a key of a table or of one of its indexes, unless only this transaction can see the table.
     pub(super) fn lock_in(&self, table: &Table, key: &[u8], mode: LockMode) -> RunResult<()> {
-        if !self.writer().created.contains(&table.storage)
+        if !self.writer().has_created(table.storage)
             && !is_temporary(table.storage.owner)
             && self.needs_row_lock(table, key, mode)
         {
@@ -93,7 +92,7 @@ impl Executor<'_> {
         // Rows with a placeholder for the commit timestamp must not be spilled, because the commit reads them from
         // memory.
         if space.is_full_of_changes(self.transaction().bytes_since_spill())
-            && self.writer().pending_rows.is_empty()
+            && !self.writer().has_pending_rows()
         {
             count_long_work()?;
             self.transaction_mut().spill(|| SortedFileWriter::for_transaction(space))?;
@@ -180,7 +179,7 @@ impl Executor<'_> {
 
     pub(super) fn count_changes(&self, table: &Table, rows: u64, growth: i64) {
         let mut effects = self.effects.borrow_mut();
-        let changes = effects.row_changes.entry(table.storage).or_default();
+        let changes = effects.touch().row_changes.entry(table.storage).or_default();
         (changes.changed, changes.growth) = (changes.changed + rows, changes.growth + growth);
         changes.inserted += growth.max(0).cast_unsigned();
     }
@@ -210,7 +209,7 @@ impl Executor<'_> {
         let Some(storage) = index.storage.filter(|_| !index.is_plain()) else {
             return Ok(Some(index.positions().map(|position| row[position].clone()).collect()));
         };
-        let (bound, needs_rights) = match self.bound_indexes.borrow_mut().entry(storage) {
+        let (bound, needs_rights) = match self.rare.bound_indexes.borrow_mut().entry(storage) {
             Entry::Occupied(known) => known.get().clone(),
             Entry::Vacant(place) => {
                 let bound = bind_index(self.state, table, index, 0)?;
@@ -292,7 +291,7 @@ impl Executor<'_> {
     /// Locks the unique key of the index's `values`, and fails if a row has it.
     fn claim_key(&self, table: &Table, index: &Index, key: &[u8], values: &[Datum]) -> RunResult<()> {
         if self.read_key(key)?.is_none() {
-            let is_new_index = index.storage.is_some_and(|storage| self.writer().created.contains(&storage));
+            let is_new_index = index.storage.is_some_and(|storage| self.writer().has_created(storage));
             return if is_new_index { Ok(()) } else { self.lock_in(table, key, LockMode::Update) };
         }
         self.lock_in(table, key, LockMode::Presence)?;

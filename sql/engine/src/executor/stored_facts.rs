@@ -138,7 +138,7 @@ impl Executor<'_> {
     /// Offers the current snapshot to other transactions until this one ends, and returns its name.
     pub(super) fn export_snapshot(&self) -> String {
         let writer = self.writer();
-        let (mut export, timestamp) = (writer.export.lock(), self.transaction().snapshot_timestamp());
+        let (mut export, timestamp) = (writer.rare.export.lock(), self.transaction().snapshot_timestamp());
         export.take_if(|(own, _)| *own != timestamp);
         let add = || {
             self.services.exported_snapshots.add(

@@ -22,7 +22,7 @@ impl Executor<'_> {
         returned: RowSink<'_>,
     ) -> RunResult<u64> {
         let name = &plan.target.table.name;
-        if !self.attempts.has_topic_barrier.get() {
+        if !self.attempts.remembered.has_topic_barrier.get() {
             self.wait(Wait::Topics)?;
         }
         let (writer, mut count) = (self.topic_writer(name)?, 0);

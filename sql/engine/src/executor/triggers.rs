@@ -8,7 +8,7 @@ use sql_syntax::ast::{TriggerEvent, TriggerTiming};
 use sql_types::{Datum, SqlError, SqlRecord, SqlResult, SqlState};
 
 use super::{
-    Executor, ReadCheck,
+    Executor, Purpose, ReadCheck,
     merge::assigned_columns,
     modify::{positions, rules_of},
 };
@@ -134,7 +134,9 @@ impl Executor<'_> {
     ) -> RunResult<()> {
         let (table, event) = (&*rules.table, change.event);
         for (position, trigger) in self.triggers_for(table, (timing, false), event, &change.assigned) {
-            if !self.attempts.awaits_input && self.condition_holds(rules, position, [None; 2])? {
+            if !matches!(self.attempts.purpose, Purpose::CheckCopy)
+                && self.condition_holds(rules, position, [None; 2])?
+            {
                 let transitions = change.rows.clone().map(Datum::array);
                 self.call_trigger(TriggerCall {
                     table,
@@ -215,7 +217,7 @@ impl Executor<'_> {
             rights: self.state.rights.clone(),
         };
         self.fire_statement(rules, TriggerTiming::Before, &change)?;
-        self.after_triggers.borrow_mut().tables.push(change);
+        self.rare.after_triggers.borrow_mut().tables.push(change);
         Ok(())
     }
 
@@ -231,12 +233,14 @@ impl Executor<'_> {
                 rows: Default::default(),
                 rights: self.state.rights.clone(),
             };
-            self.after_triggers.borrow_mut().tables.push(change);
+            self.rare.after_triggers.borrow_mut().tables.push(change);
         }
     }
 
     fn change_position(&self, oid: u32, event: TriggerEvent) -> Option<usize> {
-        self.after_triggers
+        self.rare
+            .get()?
+            .after_triggers
             .borrow()
             .tables
             .iter()
@@ -297,8 +301,12 @@ impl Executor<'_> {
         let Some(change) = has_transitions.then(|| self.change_position(table.oid, event)).flatten() else {
             return Ok(());
         };
-        let (rows, mut after) = (records(rules, rows)?, self.after_triggers.borrow_mut());
-        self.row_memory.borrow_mut().add_row(&rows)?;
+        let (rows, mut after) = (records(rules, rows)?, self.rare.after_triggers.borrow_mut());
+        self.rare
+            .row_memory
+            .borrow_mut()
+            .get_or_insert_with(|| self.services.memory.reservation())
+            .add_row(&rows)?;
         after.tables[change]
             .rows
             .iter_mut()
@@ -323,7 +331,7 @@ impl Executor<'_> {
                 let call = RowEvent { change, trigger, rights: self.state.rights.clone() };
                 let row =
                     StoredRow { key: Bytes::new(), values: rows.map(Option::unwrap_or_default).concat() };
-                self.after_triggers.borrow_mut().rows.push(&self.services.spill, call, row)?;
+                self.rare.after_triggers.borrow_mut().rows.push(&self.services.spill, call, row)?;
             }
         }
         Ok(())
@@ -331,7 +339,8 @@ impl Executor<'_> {
 
     /// Fires the triggers with `AFTER`: first those of rows, and then those of the statement.
     pub(super) fn fire_after(&self, layout: &Layout) -> RunResult<()> {
-        let AfterTriggers { tables, mut rows } = self.after_triggers.take();
+        let Some(rare) = self.rare.get() else { return Ok(()) };
+        let AfterTriggers { tables, mut rows } = rare.after_triggers.take();
         let transitions = Vec::from_iter(tables.iter().map(|change| change.rows.clone().map(Datum::array)));
         while let Some((RowEvent { change, trigger, rights }, StoredRow { values, .. })) = rows.pop()? {
             let (rules, rights) =
@@ -365,7 +374,7 @@ impl Executor<'_> {
 
     /// Fires the triggers of `TRUNCATE` for these tables.
     pub(crate) fn fire_truncate(&self, oids: &[u32], timing: TriggerTiming) -> RunResult<()> {
-        let schema = self.effects.borrow().schema.clone();
+        let schema = self.effects.borrow().rare.schema.clone();
         for oid in oids {
             let table = self.state.schema.table(*oid)?;
             if table.triggers.iter().any(|trigger| trigger.events.contains(&TriggerEvent::Truncate)) {
@@ -381,7 +390,7 @@ impl Executor<'_> {
                 self.with_changes(true, || self.fire_statement(&rules, timing, &change))?;
             }
         }
-        if self.effects.borrow().schema.as_ref().map(|later| later.version)
+        if self.effects.borrow().rare.schema.as_ref().map(|later| later.version)
             != schema.map(|earlier| earlier.version)
         {
             return Err(SqlError::new(

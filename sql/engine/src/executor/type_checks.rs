@@ -65,7 +65,9 @@ impl Executor<'_> {
 
     fn domain_conditions(&self, oid: u32, domain: &Domain) -> RunResult<Arc<[Scalar]>> {
         let version = self.state.schema.version;
-        if let Some((_, known)) = self.effects.borrow().domains.get(&oid).filter(|known| known.0 == version) {
+        if let Some((_, known)) =
+            self.effects.borrow().rare.domains.get(&oid).filter(|known| known.0 == version)
+        {
             return Ok(known.clone());
         }
         let (table, mut conditions) = (domain.table(), Vec::new());
@@ -73,7 +75,7 @@ impl Executor<'_> {
             conditions.push(bind_stored(self.state, &table, &check.expression, Some((SqlType::BOOL, -1)))?.0);
         }
         let conditions = Arc::<[Scalar]>::from(conditions);
-        self.effects.borrow_mut().domains.insert(oid, (version, conditions.clone()));
+        self.rare_effects().domains.insert(oid, (version, conditions.clone()));
         Ok(conditions)
     }
 

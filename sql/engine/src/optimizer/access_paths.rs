@@ -71,6 +71,9 @@ impl Optimizer<'_> {
         });
         let ranks = Vec::from_iter(ranks);
         let best = best_candidate(&candidates, &ranks, goal.rows < rows);
+        if has_alternative(&scan, &candidates, &ranks, best, !goal.order.is_empty()) {
+            self.estimator.note_choice();
+        }
         let Candidate { paths, satisfied, estimate } = candidates.swap_remove(best);
         let is_open: Vec<bool> = all.iter().map(|condition| !contains(&satisfied, condition)).collect();
         let open = conditions
@@ -134,7 +137,10 @@ impl Optimizer<'_> {
             let mut find = |test: &dyn Fn(Test<'a>) -> bool| {
                 let fitting =
                     restrictions.iter().filter(|found| *found.subject == column.value && test(found.test));
-                let share = |found: &Restriction| self.estimator.selectivity(&[found.condition]);
+                let share = |found: &Restriction| {
+                    self.estimator.note_choice();
+                    self.estimator.selectivity(&[found.condition])
+                };
                 let found =
                     fitting.take(MAX_COMPARED).min_by(|one, other| share(one).total_cmp(&share(other)))?;
                 used.push(*found);
@@ -231,6 +237,9 @@ impl Optimizer<'_> {
                 &own.chain(others.iter().copied()).collect::<Vec<_>>(),
                 false,
             )?;
+            if ranges.len() > 1 {
+                self.estimator.note_choice();
+            }
             let cheapest = ranges
                 .into_iter()
                 .min_by(|one, other| one.estimate.total_cost.total_cmp(&other.estimate.total_cost));
@@ -267,6 +276,28 @@ fn best_candidate(candidates: &[Candidate<'_>], ranks: &[(usize, f64)], is_limit
             && own.iter().all(|condition| contains(other, condition))
     };
     cheapest(&is_narrower).unwrap_or(best)
+}
+
+/// Returns whether other estimates could make another candidate much better than the `best` one. The first candidate reads
+/// the whole table.
+fn has_alternative(
+    scan: &Scan,
+    candidates: &[Candidate<'_>],
+    ranks: &[(usize, f64)],
+    best: usize,
+    wants_order: bool,
+) -> bool {
+    // A search for an order follows a search without one, which has compared the ranges already. Only a union is new here,
+    // because it may lose the order of the table.
+    let is_rival =
+        |at: usize| at != best && (!wants_order || ranks[at].0 > 0 || candidates[at].paths.len() > 1);
+
+    // A range of the primary key is a part of the table, so reading the whole table is never better.
+    let is_part_of_table = |path: &AccessPath| {
+        path.index.is_some_and(|position| scan.target.table.indexes[position].storage.is_none())
+            && !path.equal.iter().any(|equal| matches!(equal, KeyValue::List(_)))
+    };
+    (1..candidates.len()).any(is_rival) || (best > 0 && !candidates[best].paths.iter().all(is_part_of_table))
 }
 
 /// Returns whether the list has this very condition, and not just an equal one.

@@ -1,9 +1,11 @@
 //! Estimates which share of the rows a list of conditions keeps.
 //!
 //! An estimate may use the values of parameters. The plan is right for all values, but it is only good for similar ones. So
-//! such an estimate is recorded as an assumption, which the session checks before it uses the plan again.
+//! such an estimate is recorded as an assumption, which the session checks before it uses the plan again. The check costs
+//! about as much as a read by key, so a plan keeps only the assumptions that could lead to a better plan.
 
 use std::{
+    borrow::Cow,
     cell::{Cell, RefCell},
     collections::BTreeMap,
 };
@@ -12,6 +14,7 @@ use sql_types::{Datum, SqlResult};
 
 use super::{
     Facts,
+    listed_rows::reads_few_listed_rows,
     restrictions::{Restriction, Test, restriction},
 };
 use crate::{
@@ -49,6 +52,8 @@ enum Assumption {
 pub(crate) struct Assumptions {
     list: Vec<Assumption>,
     tables: Tables,
+    /// `true` if the plan is good for all contents of its tables.
+    pub(crate) ignores_statistics: bool,
 }
 
 impl Assumptions {
@@ -58,7 +63,7 @@ impl Assumptions {
 
     /// Returns whether the parameters of `facts` give about the same estimates.
     pub(crate) fn hold(&self, facts: &dyn Facts) -> bool {
-        let estimator = Estimator::with(self.tables.clone(), facts);
+        let estimator = Estimator::with(Cow::Borrowed(&self.tables), facts);
         self.list.iter().all(|assumption| match assumption {
             Assumption::Selectivity(conditions, assumed) => {
                 // Plans for a few rows are all alike.
@@ -91,9 +96,11 @@ impl Column<'_> {
 
 pub(super) struct Estimator<'a> {
     facts: &'a dyn Facts,
-    tables: Tables,
+    tables: Cow<'a, Tables>,
     /// Set whenever an estimate asks for a parameter.
     has_used_parameter: Cell<bool>,
+    /// `true` once estimates have decided between alternatives whose costs can differ widely.
+    has_choice: Cell<bool>,
     assumptions: RefCell<Vec<Assumption>>,
 }
 
@@ -110,16 +117,41 @@ impl<'a> Estimator<'a> {
                 }
             }
         }
-        Ok(Estimator::with(tables, facts))
+        Ok(Estimator::with(Cow::Owned(tables), facts))
     }
 
-    fn with(tables: Tables, facts: &'a dyn Facts) -> Estimator<'a> {
-        Estimator { facts, tables, has_used_parameter: Cell::new(false), assumptions: RefCell::default() }
+    fn with(tables: Cow<'a, Tables>, facts: &'a dyn Facts) -> Estimator<'a> {
+        Estimator {
+            facts,
+            tables,
+            has_used_parameter: Cell::new(false),
+            has_choice: Cell::new(false),
+            assumptions: RefCell::default(),
+        }
     }
 
-    pub(super) fn into_assumptions(self) -> Assumptions {
-        let list = self.assumptions.into_inner();
-        if list.is_empty() { Assumptions::default() } else { Assumptions { list, tables: self.tables } }
+    /// Records that other estimates of selectivity could lead to a much better plan.
+    pub(super) fn note_choice(&self) {
+        self.has_choice.set(true);
+    }
+
+    /// Returns the assumptions that the chosen `plan` needs.
+    pub(super) fn into_assumptions(self, plan: &Plan) -> Assumptions {
+        // A long plan starts on a statement thread, which is a choice too.
+        let is_short = !plan.is_long();
+        if is_short && reads_few_listed_rows(plan) {
+            return Assumptions { ignores_statistics: true, ..Assumptions::default() };
+        }
+
+        // The other kinds of assumptions decide which alternatives exist at all.
+        let mut list = self.assumptions.into_inner();
+        if is_short && !self.has_choice.get() {
+            list.retain(|assumption| !matches!(assumption, Assumption::Selectivity(..)));
+        }
+        if list.is_empty() {
+            return Assumptions::default();
+        }
+        Assumptions { list, tables: self.tables.into_owned(), ignores_statistics: false }
     }
 
     fn table_of(&self, slot: usize) -> Option<&(TableSlots, Option<TableStatistics>)> {

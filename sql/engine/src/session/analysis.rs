@@ -3,10 +3,10 @@
 use sql_syntax::ast::{ExplainOptions, QualifiedName};
 use sql_types::{SqlError, SqlResult, count_long_work};
 
-use super::{PreparedSql, SqlSession, control::OpenTransaction, run::JobOutput};
+use super::{PreparedSql, SqlSession, control::OpenTransaction, jobs::JobOutput};
 use crate::{
     access::Privilege,
-    executor::{Attempts, Executor},
+    executor::{Attempts, Executor, Purpose},
     plan::{Layout, explain},
     privileges::Protected,
     schema::{Relation, undefined_relation},
@@ -21,8 +21,8 @@ impl SqlSession {
         options: ExplainOptions,
         mut attempts: Attempts,
     ) -> SqlResult<Vec<String>> {
-        attempts.is_measured = options.analyzes;
         let (plan, measurements) = if options.analyzes {
+            attempts.purpose = Purpose::Measure;
             let JobOutput::Plan(plan, output) = self.run_job(prepared, attempts, false).await? else {
                 return Err(SqlError::internal("the statement has no plan"));
             };
@@ -80,7 +80,7 @@ impl SqlSession {
             if let Some(OpenTransaction { writer, .. }) = &mut self.block().open {
                 // The summary has the transaction's own changes already.
                 writer.row_changes.remove(&table.storage);
-                writer.summaries.insert(table.storage, summary.into());
+                writer.rare.summaries.insert(table.storage, summary.into());
             }
             self.services.statistics.outdate_plans();
         }

@@ -1,4 +1,4 @@
-//! Answers the statements that are not a query, an `INSERT`, an `UPDATE` or a `DELETE`.
+//! Answers the statements other than queries, changes of rows, `BEGIN`, `COMMIT` and `ROLLBACK`.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::{
     activity::shown_text,
     binder::{bind_arguments, resolve_type},
     command_names::must_run_alone,
-    executor::{Attempts, Executor, prepared_sql::check_argument_count},
+    executor::{Attempts, Executor, Purpose, prepared_sql::check_argument_count},
     interruption::read_only_error,
     kept_cursors::undefined_cursor,
     results::{CommandTag, LaterRows, ResultColumn, ResultRows},
@@ -34,7 +34,7 @@ impl SqlSession {
         parameters: Vec<Datum>,
         is_last: bool,
     ) -> SqlResult<StatementOutcome> {
-        let mut attempts = Attempts::with(parameters, Vec::new());
+        let mut attempts = Attempts::new(parameters, Purpose::Plain);
         match statement {
             Statement::Listen(channel) => {
                 self.listen(channel).await.map(|()| StatementOutcome::done("LISTEN"))
@@ -42,8 +42,6 @@ impl SqlSession {
             Statement::Call(_) | Statement::Do(_) | Statement::Notify { .. } => {
                 self.run_statement(prepared, attempts, is_last).await
             }
-            Statement::Commit => self.end(true).await,
-            Statement::Rollback => self.end(false).await,
             Statement::Chain { commits } => self.chain(*commits).await,
             Statement::Schema(change) => {
                 must_run_alone(change).map(|command| self.require_alone(command)).transpose()?;
@@ -67,10 +65,10 @@ impl SqlSession {
                 prepared.check_columns(named.columns())?;
                 check_argument_count(name, arguments.len(), named.parameter_types().len())?;
                 self.take_snapshot().await?;
-                (attempts.parameters, attempts.arguments) =
+                (attempts.parameters, attempts.purpose) =
                     match self.evaluate_constants(arguments, named.parameter_types()).await? {
-                        Some(values) => (values, Vec::new()),
-                        None => (Vec::new(), arguments.clone()),
+                        Some(values) => (values, Purpose::Plain),
+                        None => (Vec::new(), Purpose::Execute(arguments.clone())),
                     };
                 let _memory = self
                     .services
@@ -98,7 +96,7 @@ impl SqlSession {
                     return Err(read_only_error("COPY FROM"));
                 }
                 // A batch without rows checks the permission, and keeps the definition of the table as it is.
-                attempts.awaits_input = true;
+                attempts.purpose = Purpose::CheckCopy;
                 let columns = into_rows(self.run_statement(prepared, attempts, false).await?)?.columns;
                 let plan = self.plan(prepared, &mut Attempts::default()).await?;
                 self.show_copy("COPY FROM", plan.action.parts().0.map(|target| target.table.oid));
@@ -204,9 +202,6 @@ impl SqlSession {
     fn run_local_command(&mut self, statement: &Statement) -> SqlResult<StatementOutcome> {
         let done = |tag| move |()| StatementOutcome::done(tag);
         match statement {
-            Statement::Begin { modes, is_start } => {
-                self.begin(*modes, if *is_start { "START TRANSACTION" } else { "BEGIN" })
-            }
             Statement::Savepoint(name) => self.add_savepoint(name),
             Statement::Release(name) => self.release(name),
             Statement::RollbackTo(name) => self.roll_back_to(name),
@@ -316,7 +311,7 @@ impl SqlSession {
     fn discard(&mut self, target: DiscardTarget) -> SqlResult<StatementOutcome> {
         if target == DiscardTarget::All {
             self.require_alone("DISCARD ALL")?;
-            self.services.advisory_locks.lock().unlock_all();
+            self.services.if_advisory_locks(|locks| locks.unlock_all());
             self.close_all_cursors();
             self.unlisten(None);
             self.remove_all_prepared();
@@ -327,7 +322,7 @@ impl SqlSession {
             self.discard_temporary_objects()?;
         }
         if matches!(target, DiscardTarget::All | DiscardTarget::Sequences) {
-            self.sequence_values = Arc::default();
+            self.sequence_values = None;
         }
         Ok(StatementOutcome::done(match target {
             DiscardTarget::All => "DISCARD ALL",

@@ -5,24 +5,21 @@ use std::sync::{Arc, Weak};
 use sql_syntax::ast::QualifiedName;
 use sql_types::SqlResult;
 
-use super::{SqlSession, StatementOutcome, run::Job};
+use super::{SqlSession, StatementOutcome, jobs::Job};
 use crate::{
     executor::DeferredCheck,
     limits::{QueryMemory, Reservation},
 };
 
 /// The checks that wait for the commit, in the order of their causes.
+#[derive(Default)]
 pub(super) struct DeferredChecks {
     list: Arc<Vec<DeferredCheck>>,
     bytes: usize,
-    memory: Reservation,
+    memory: Option<Reservation>,
 }
 
 impl DeferredChecks {
-    pub(super) fn new(memory: &QueryMemory) -> DeferredChecks {
-        DeferredChecks { list: Arc::default(), bytes: 0, memory: memory.reservation() }
-    }
-
     /// Returns the position for [`DeferredChecks::roll_back_to`].
     pub(super) fn position(&self) -> usize {
         self.list.len()
@@ -33,18 +30,18 @@ impl DeferredChecks {
         Arc::downgrade(&self.list)
     }
 
-    pub(super) fn add(&mut self, checks: Vec<DeferredCheck>) -> SqlResult<()> {
+    pub(super) fn add(&mut self, checks: Vec<DeferredCheck>, pool: &QueryMemory) -> SqlResult<()> {
         self.bytes += checks.iter().map(DeferredCheck::memory_bytes).sum::<usize>();
         Arc::make_mut(&mut self.list).extend(checks);
-        self.memory.resize(self.bytes)
+        self.memory.get_or_insert_with(|| pool.reservation()).resize(self.bytes)
     }
 
     pub(super) fn roll_back_to(&mut self, position: usize) {
-        self.take(position, |_| true);
+        self.extract(position, |_| true);
     }
 
     /// Removes and returns the checks from `first` on that pass `test`. The next addition returns their memory to the pool.
-    fn take(&mut self, first: usize, test: impl Fn(&DeferredCheck) -> bool) -> Vec<DeferredCheck> {
+    fn extract(&mut self, first: usize, test: impl Fn(&DeferredCheck) -> bool) -> Vec<DeferredCheck> {
         let taken: Vec<_> = Arc::make_mut(&mut self.list).extract_if(first.., |check| test(check)).collect();
         self.bytes -= taken.iter().map(DeferredCheck::memory_bytes).sum::<usize>();
         taken
@@ -76,7 +73,7 @@ impl SqlSession {
                     .filter(|check| is_due(check) && !check.is_trigger())
                     .cloned(),
             );
-            due.extend(block.deferred_checks.take(kept, is_due));
+            due.extend(block.deferred_checks.extract(kept, is_due));
             self.run_checks(due).await?;
         }
         Ok(StatementOutcome::done("SET CONSTRAINTS"))
@@ -85,7 +82,7 @@ impl SqlSession {
     pub(super) async fn run_deferred_checks(&mut self) -> SqlResult<()> {
         // A trigger may cause further checks.
         while self.block().deferred_checks.position() > 0 {
-            let all = self.block().deferred_checks.take(0, |_| true);
+            let all = self.block().deferred_checks.extract(0, |_| true);
             self.run_checks(all).await?;
             self.supervisor().share_worker().await;
         }

@@ -2,7 +2,10 @@
 //!
 //! Every statement runs in a transaction. Without `BEGIN`, that transaction is implicit, and ends at the next sync.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, Weak},
+    time::Duration,
+};
 
 use core_types::MemoryReservation;
 use futures_util::future::BoxFuture;
@@ -12,6 +15,7 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
     SqlSession, StatementOutcome, TransactionStatus,
+    boxing::boxed,
     constraints::DeferredChecks,
     notifications::{Channels, SentNotifications},
     running_commit::RunningCommit,
@@ -19,7 +23,7 @@ use super::{
 };
 use crate::{
     constraint_modes::ConstraintModes,
-    executor::WriterState,
+    executor::{DeferredCheck, Rare, WriterState},
     interruption::sql_error,
     kept_cursors::KeptCursors,
     schema_store::has_changed_schema,
@@ -49,8 +53,8 @@ pub(super) struct Block {
     channels_at_start: Channels,
     /// The number of kept cursors that the session had opened.
     cursors_at_start: u64,
-    pub(super) notifications: SentNotifications,
-    pub(super) deferred_checks: DeferredChecks,
+    pub(super) notifications: Rare<SentNotifications>,
+    pub(super) deferred_checks: Rare<DeferredChecks>,
     /// Number of mutations that the transaction's statements have made, as Spanner counts them.
     pub(super) mutation_count: u64,
     savepoints: Vec<Savepoint>,
@@ -64,6 +68,31 @@ impl Block {
     /// Returns the number of deferred checks that are older than the last savepoint.
     pub(super) fn checks_before_savepoint(&self) -> usize {
         self.savepoints.last().map_or(0, |last| last.deferred_checks)
+    }
+
+    /// Lets a statement [read the deferred checks](DeferredChecks::share).
+    pub(super) fn share_checks(&self) -> Weak<Vec<DeferredCheck>> {
+        self.deferred_checks.get().map(DeferredChecks::share).unwrap_or_default()
+    }
+
+    fn check_count(&self) -> usize {
+        self.deferred_checks.get().map_or(0, DeferredChecks::position)
+    }
+
+    fn notification_count(&self) -> usize {
+        self.notifications.get().map_or(0, SentNotifications::position)
+    }
+
+    /// Returns whether the commit has nothing to write, to check or to stop.
+    fn is_unchanged(&self) -> bool {
+        let has_work = |open: &OpenTransaction| {
+            open.transaction.has_changes()
+                || open.transaction.has_private_changes()
+                || open.stream.is_some()
+                || open.writer.rare.get().is_some()
+                || !open.writer.row_changes.is_empty()
+        };
+        self.check_count() == 0 && self.notification_count() == 0 && !self.open.as_ref().is_some_and(has_work)
     }
 }
 
@@ -80,6 +109,15 @@ impl OpenTransaction {
     pub(super) fn pin_snapshot(&mut self) {
         self.pin.get_or_insert_with(|| self.transaction.pin_snapshot());
     }
+}
+
+/// Returns the transaction of a block. Unlike [`SqlSession::transaction`], it borrows no other part of the session.
+pub(super) fn open_transaction(block: &mut Option<Block>) -> SqlResult<&mut OpenTransaction> {
+    block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)
+}
+
+pub(super) fn lost_error() -> SqlError {
+    SqlError::internal("the transaction has no snapshot")
 }
 
 struct Savepoint {
@@ -115,8 +153,8 @@ impl SqlSession {
                 variables_at_start: self.state.variables.clone(),
                 channels_at_start: self.channels.clone(),
                 cursors_at_start: self.state.cursors.opened,
-                notifications: SentNotifications::new(&self.services.memory),
-                deferred_checks: DeferredChecks::new(&self.services.memory),
+                notifications: Rare::default(),
+                deferred_checks: Rare::default(),
                 mutation_count: 0,
                 savepoints: Vec::new(),
             }
@@ -127,6 +165,10 @@ impl SqlSession {
     pub(super) fn open(&mut self, mut transaction: KvTransaction) {
         let (start, writer) = (transaction.savepoint(), WriterState::new(&self.state, &self.services.memory));
         self.block().open = Some(OpenTransaction { transaction, writer, start, stream: None, pin: None });
+    }
+
+    pub(super) fn transaction(&mut self) -> SqlResult<&mut KvTransaction> {
+        Ok(&mut open_transaction(&mut self.block)?.transaction)
     }
 
     /// Returns whether the session is inside `BEGIN`.
@@ -147,16 +189,26 @@ impl SqlSession {
     ///
     /// # Errors
     /// 40001 after a conflict, 57P03 without a majority, and 08007 if the outcome is unknown.
-    pub fn sync(&mut self) -> BoxFuture<'_, SqlResult<()>> {
-        Box::pin(async move {
-            self.statements.last_text.clear();
+    pub async fn sync(&mut self) -> SqlResult<()> {
+        self.statements.last_text.clear();
+
+        // After a short statement, nothing is left to wait for.
+        let is_done = self.subscription.is_none()
+            && self.services.advisory_locks.get().is_none()
+            && (self.status() != TransactionStatus::Idle || self.commit_if_unchanged());
+        let outcome = if is_done { Ok(()) } else { self.commit_and_catch_up().await };
+        self.show_idle();
+        outcome
+    }
+
+    fn commit_and_catch_up(&mut self) -> BoxFuture<'_, SqlResult<()>> {
+        boxed(move || async move {
             let outcome =
                 if self.status() == TransactionStatus::Idle { self.commit_block().await } else { Ok(()) };
             self.release_advisory_locks().await;
             if self.subscription.is_some() && self.block.is_none() {
-                Box::pin(self.catch_up_with_notifications()).await;
+                boxed(|| self.catch_up_with_notifications()).await;
             }
-            self.show_idle();
             outcome
         })
     }
@@ -170,7 +222,7 @@ impl SqlSession {
                     Some(last) => self.return_to(last),
                     None => {
                         block.open = None;
-                        self.services.advisory_locks.lock().roll_back_to(0);
+                        self.services.if_advisory_locks(|locks| locks.roll_back_to(0));
                     }
                 }
             }
@@ -187,22 +239,22 @@ impl SqlSession {
     /// schema to the transaction, and the check that its advisory locks are still held. Adds the roles that it creates to `new_roles`.
     async fn prepare_commit(&mut self, new_roles: &mut Vec<String>) -> SqlResult<()> {
         if self.running_stream().is_some() {
-            Box::pin(self.end_stream(true)).await?;
+            boxed(|| self.end_stream(true)).await?;
         }
-        if self.block.as_ref().is_some_and(|block| block.deferred_checks.position() > 0) {
-            Box::pin(self.run_deferred_checks()).await?;
+        if self.block.as_ref().is_some_and(|block| block.check_count() > 0) {
+            boxed(|| self.run_deferred_checks()).await?;
         }
         if !self.state.role_changes.0.is_empty() {
-            Box::pin(self.prepare_role_changes(new_roles)).await?;
+            boxed(|| self.prepare_role_changes(new_roles)).await?;
         }
         if self.has_temporary_changes() {
-            Box::pin(self.run_commit_actions()).await?;
+            boxed(|| self.run_commit_actions()).await?;
         }
-        if self.block.as_ref().is_some_and(|block| block.notifications.position() > 0) {
+        if self.block.as_ref().is_some_and(|block| block.notification_count() > 0) {
             self.write_notifications()?;
         }
         let Some(open) = self.block.as_mut().and_then(|block| block.open.as_mut()) else { return Ok(()) };
-        let epochs = self.services.advisory_locks.lock().epochs();
+        let epochs = self.services.if_advisory_locks(|locks| locks.epochs()).unwrap_or_default();
         if !epochs.is_empty() {
             Box::pin(self.engine.advisory_locks.confirm(
                 &self.client,
@@ -213,13 +265,29 @@ impl SqlSession {
             .await?;
         }
         if has_changed_schema(&open.transaction, &self.state.schema.database) {
-            Box::pin(self.merge_schema_version()).await?;
+            boxed(|| self.merge_schema_version()).await?;
         }
         Ok(())
     }
 
     pub(super) async fn commit_block(&mut self) -> SqlResult<()> {
-        self.commit_with(false).await.map(drop)
+        if self.commit_if_unchanged() {
+            return Ok(());
+        }
+        boxed(|| self.commit_with(false)).await.map(drop)
+    }
+
+    /// Ends a transaction that has only read, for which [`SqlSession::commit_with`] would find nothing to do. Returns
+    /// `false` and leaves the transaction open otherwise.
+    fn commit_if_unchanged(&mut self) -> bool {
+        let is_unchanged = self.block.as_ref().is_none_or(Block::is_unchanged)
+            && self.state.role_changes.0.is_empty()
+            && self.services.advisory_locks.get().is_none();
+        if is_unchanged {
+            self.has_committed_changes = false;
+            self.end_block(true);
+        }
+        is_unchanged
     }
 
     /// Commits the transaction. With `is_timed`, it must have a fence, and the result is its timestamp.
@@ -234,16 +302,15 @@ impl SqlSession {
         self.seen.lacks_commit |= self.has_committed_changes;
         let result = match open {
             Some(OpenTransaction { mut transaction, mut writer, .. }) => {
-                if transaction.has_changes() {
-                    transaction.cancel_when(self.commit_cancel_check());
-                }
-                let (summaries, changes) =
-                    (std::mem::take(&mut writer.summaries), std::mem::take(&mut writer.row_changes));
-                let dropped = std::mem::take(&mut writer.dropped);
-                let has_read_etcd = !writer.etcd_reads.get_mut().0.conditions.is_empty();
+                transaction.cancel_when(self.commit_cancel_check());
+                let changes = std::mem::take(&mut writer.row_changes);
+                let (summaries, dropped) = match writer.rare.get_mut() {
+                    Some(rare) => (std::mem::take(&mut rare.summaries), std::mem::take(&mut rare.dropped)),
+                    None => Default::default(),
+                };
                 let result = match prepared.ok().flatten() {
-                    _ if has_read_etcd => {
-                        Box::pin(self.commit_with_etcd(transaction, writer)).await.map(|()| None)
+                    _ if writer.has_read_etcd() => {
+                        boxed(|| self.commit_with_etcd(transaction, writer)).await.map(|()| None)
                     }
                     Some(fields) => {
                         let commit = Box::pin(transaction.commit_timed(fields));
@@ -277,10 +344,10 @@ impl SqlSession {
         let mut role_result = Ok(());
         match &result {
             Ok(_) if self.state.role_changes.0.is_empty() => {}
-            Ok(_) => role_result = Box::pin(self.apply_role_changes()).await,
+            Ok(_) => role_result = boxed(|| self.apply_role_changes()).await,
             // The grants of a transaction that may be committed need their roles.
             Err(error) if error.code == SqlState::TRANSACTION_RESOLUTION_UNKNOWN => {}
-            Err(_) => Box::pin(self.drop_prepared_roles(new_roles)).await,
+            Err(_) => boxed(|| self.drop_prepared_roles(new_roles)).await,
         }
         self.end_block(result.is_ok() && (role_result.is_ok() || self.has_committed_changes));
         role_result.and(result)
@@ -290,7 +357,7 @@ impl SqlSession {
     /// They do not limit its own writes, which may come from many statements that each met the timeout.
     fn commit_cancel_check(&self) -> impl Fn(Option<Duration>) -> bool + use<> {
         let (canceller, clock) = (self.services.canceller.clone(), self.services.clock.clone());
-        let (deadline, lock_timeout) = (self.deadline, self.state.variables.lock_timeout());
+        let (deadline, lock_timeout) = (self.supervisor.deadline, self.state.variables.lock_timeout());
         let ends_wait = move |waited| {
             lock_timeout.is_some_and(|timeout| waited >= timeout)
                 || deadline.is_some_and(|deadline| clock.time_since_boot() >= deadline)
@@ -307,7 +374,7 @@ impl SqlSession {
             (self.state.variables, self.channels) = (block.variables_at_start, block.channels_at_start);
         }
         self.update_subscription();
-        self.services.advisory_locks.lock().roll_back_to(0);
+        self.services.if_advisory_locks(|locks| locks.roll_back_to(0));
         self.state.variables.end_transaction();
         self.state.constraint_modes = ConstraintModes::default();
         self.state.new_labels.clear();
@@ -316,10 +383,12 @@ impl SqlSession {
         if self.variables_memory.bytes() > 0 {
             self.variables_memory.resize(VARIABLE_VERSIONS * self.state.variables.memory_bytes_beyond(None));
         }
-        self.cursors.retain(|_, cursor| {
-            cursor.is_committed |= has_committed;
-            cursor.is_committed && cursor.is_held
-        });
+        if !self.cursors.is_empty() {
+            self.cursors.retain(|_, cursor| {
+                cursor.is_committed |= has_committed;
+                cursor.is_committed && cursor.is_held
+            });
+        }
         KeptCursors::retain(&mut self.state.cursors, |cursor| {
             cursor.is_held && (has_committed || cursor.number < block.cursors_at_start)
         });
@@ -408,7 +477,7 @@ impl SqlSession {
     pub(super) fn add_savepoint(&mut self, name: &str) -> SqlResult<StatementOutcome> {
         let (variables, memory) = (self.state.variables.clone(), self.services.memory.clone());
         let (advisory_position, declared_cursors) =
-            (self.services.advisory_locks.lock().position(), self.declared_cursors);
+            (self.services.advisory_position(), self.declared_cursors);
         let (constraint_modes, role_changes) =
             (self.state.constraint_modes.clone(), self.state.role_changes.0.len());
         let (channels, kept_cursors) = (self.channels.clone(), self.state.cursors.opened);
@@ -432,10 +501,10 @@ impl SqlSession {
             name: name.to_owned(),
             position,
             advisory_position,
-            deferred_checks: block.deferred_checks.position(),
+            deferred_checks: block.check_count(),
             role_changes,
             new_labels,
-            notifications: block.notifications.position(),
+            notifications: block.notification_count(),
             channels,
             constraint_modes,
             declared_cursors,
@@ -489,7 +558,7 @@ impl SqlSession {
                 open.transaction.undo(position);
             }
         }
-        self.services.advisory_locks.lock().roll_back_to(savepoint.advisory_position);
+        self.services.if_advisory_locks(|locks| locks.roll_back_to(savepoint.advisory_position));
         self.cursors.retain(|_, cursor| cursor.number < savepoint.declared_cursors);
         KeptCursors::retain(&mut self.state.cursors, |cursor| cursor.number < savepoint.kept_cursors);
         self.first_closed_portal =

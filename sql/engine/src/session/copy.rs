@@ -11,11 +11,11 @@ use sql_types::{Datum, SqlResult};
 
 use super::{
     PreparedSql, SqlSession,
-    run::{Job, JobOutput},
+    jobs::{Job, JobOutput},
 };
 use crate::{
     ddl::can_load,
-    executor::{Attempts, CopyStep},
+    executor::{Attempts, CopyStep, Purpose},
     keys::definition_key,
     plan::{Action, InsertPlan, NodeKind, Plan, Scalar},
     results::ResultColumn,
@@ -75,7 +75,7 @@ impl SqlSession {
         is_last: bool,
     ) -> BoxFuture<'a, SqlResult<()>> {
         Box::pin(async move {
-            let outcome = self.copy_batch(copy, Attempts::with(Vec::new(), rows), is_last).await;
+            let outcome = self.copy_batch(copy, rows, is_last).await;
             self.release_advisory_locks().await;
             outcome
         })
@@ -84,9 +84,11 @@ impl SqlSession {
     async fn copy_batch(
         &mut self,
         copy: &mut CopyTarget,
-        mut attempts: Attempts,
+        rows: Vec<Vec<Datum>>,
         is_last: bool,
     ) -> SqlResult<()> {
+        let row_count = rows.len() as u64;
+        let mut attempts = Attempts::new(Vec::new(), Purpose::CopyRows { spilled: Vec::new(), rows });
         let plan = self.plan(&copy.statement, &mut attempts).await?;
         let Action::Insert(insert) = &plan.action else { return Ok(()) };
         if copy.method.is_none() && !is_last {
@@ -95,11 +97,11 @@ impl SqlSession {
         // In a view, a row counts even if its trigger returns NULL.
         let counts_all =
             insert.target.table.is_view() && matches!(insert.source.node.kind, NodeKind::Input { .. });
-        copy.row_count += if counts_all { attempts.input.len() as u64 } else { 0 };
+        copy.row_count += if counts_all { row_count } else { 0 };
 
         match &mut copy.method {
             Some(CopyMethod::Load(blocks)) => {
-                copy.row_count += attempts.input.len() as u64;
+                copy.row_count += row_count;
                 let step = CopyStep::Collect(blocks.last().cloned());
                 if let JobOutput::Blocks(new) = self.run_step(Job::Copy(plan.clone(), step), attempts).await?
                 {
@@ -115,7 +117,11 @@ impl SqlSession {
                 blocks.extend(new);
                 return Ok(());
             }
-            Some(CopyMethod::Whole(blocks)) => attempts.spilled_input = std::mem::take(blocks),
+            Some(CopyMethod::Whole(blocks)) => {
+                if let Purpose::CopyRows { spilled, .. } = &mut attempts.purpose {
+                    *spilled = std::mem::take(blocks);
+                }
+            }
             Some(CopyMethod::Batches) | None => {}
         }
         if let JobOutput::Plan(_, output) = self.run_job(&copy.statement, attempts, false).await?

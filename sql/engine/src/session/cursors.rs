@@ -7,10 +7,10 @@ use sql_types::{SqlError, SqlResult, SqlState};
 
 use super::{
     Cursor, PreparedSql, SqlSession, StatementOutcome, commands::into_rows, cursor_locks::CursorLocks,
-    run::JobOutput,
+    jobs::JobOutput,
 };
 use crate::{
-    executor::{Attempts, padded},
+    executor::{Attempts, Purpose, padded},
     kept_cursors::duplicate_cursor,
     results::{CommandTag, ResultRows},
     spill::RowBuffer,
@@ -105,7 +105,7 @@ impl SqlSession {
         if self.cursor_columns(name).is_some() {
             return Err(duplicate_cursor(name));
         } else if can_scroll {
-            attempts.keeps_rows = true;
+            attempts.purpose = Purpose::KeepRows;
             let JobOutput::Plan(plan, output) = self.run_job(query, attempts, false).await? else {
                 return Err(SqlError::internal("the query has no plan"));
             };
@@ -120,7 +120,7 @@ impl SqlSession {
         }
         // At the other levels, a row that has changed would fail the transaction.
         let leaves_locks = !is_held && self.state.variables.isolation() == Isolation::ReadCommitted;
-        attempts.leaves_locks = leaves_locks;
+        attempts.purpose = if leaves_locks { Purpose::LeaveLocks } else { Purpose::Plain };
         let output = self.run_job(query, attempts, false).await?;
         let transaction = self.transaction()?;
         let locks = match &output {

@@ -36,7 +36,7 @@ impl SqlSession {
         if writes.is_empty() && !transaction.has_changes() && !is_repeatable {
             return transaction.commit().await.map_err(sql_error);
         }
-        let reads = mem::take(&mut writer.etcd_reads.get_mut().0);
+        let reads = mem::take(&mut writer.rare.etcd_reads.get_mut().0);
         if !reads.is_complete() {
             return Err(too_large("the transaction has read too many keys"));
         }

@@ -7,7 +7,6 @@ use std::{
     pin::pin,
     sync::Arc,
     task::{Context, Poll, Waker},
-    time::Duration,
 };
 
 use api::ReadTier;
@@ -16,24 +15,40 @@ use kv::{KvClient, KvTransaction};
 use runtime::compute::is_compute_thread;
 use sql_types::SqlResult;
 
-use super::Supervisor;
+use super::{
+    SqlSession, Supervisor,
+    control::{OpenTransaction, open_transaction},
+};
 use crate::{
     advisory::AdvisoryLocks,
     executor::Services,
     interruption::{Interruption, RunResult, Wait, sql_error},
-    privileges::Rights,
     statement_threads::wait_on_thread,
+    system::SessionState,
 };
 
 /// Holds what the waits of one statement need.
 pub(super) struct StatementHost<'a> {
     pub(super) services: &'a Services,
-    pub(super) supervisor: Supervisor,
-    pub(super) client: &'a KvClient,
-    pub(super) rights: &'a Rights,
-    pub(super) advisory_locks: &'a Arc<AdvisoryLocks>,
-    pub(super) node: NodeId,
-    pub(super) lock_timeout: Option<Duration>,
+    pub(super) supervisor: &'a Supervisor,
+    pub(super) state: &'a SessionState,
+    client: &'a KvClient,
+    advisory_locks: &'a Arc<AdvisoryLocks>,
+    node: NodeId,
+}
+
+impl SqlSession {
+    pub(super) fn transaction_and_host(&mut self) -> SqlResult<(&mut OpenTransaction, StatementHost<'_>)> {
+        let host = StatementHost {
+            services: &self.services,
+            supervisor: &self.supervisor,
+            state: &self.state,
+            client: &self.client,
+            advisory_locks: &self.engine.advisory_locks,
+            node: self.node,
+        };
+        Ok((open_transaction(&mut self.block)?, host))
+    }
 }
 
 impl StatementHost<'_> {
@@ -45,7 +60,8 @@ impl StatementHost<'_> {
                 self.supervisor.wait_for(runtime::time::sleep(*time)).await.map(|()| true)
             }
             Wait::Topics => {
-                let barrier = kv::with_patience(&self.services.clock, || self.rights.store.catalog_barrier());
+                let barrier =
+                    kv::with_patience(&self.services.clock, || self.state.rights.store.catalog_barrier());
                 self.supervisor
                     .wait_for(barrier)
                     .await?
@@ -53,7 +69,7 @@ impl StatementHost<'_> {
                     .map_err(|cause| sql_error(cause.into()))
             }
             Wait::Etcd => {
-                let etcd = self.rights.etcd()?;
+                let etcd = self.state.rights.etcd()?;
                 let barrier = kv::with_patience(&self.services.clock, || etcd.barrier());
                 self.supervisor
                     .wait_for(barrier)
@@ -74,8 +90,8 @@ impl StatementHost<'_> {
             }
             Wait::Advisory(name, waits) => {
                 let place = (self.node, self.services.user.as_deref());
-                let acquire =
-                    self.advisory_locks.acquire(self.client, place, name, *waits, self.lock_timeout);
+                let timeout = self.state.variables.lock_timeout();
+                let acquire = self.advisory_locks.acquire(self.client, place, name, *waits, timeout);
                 let lock = self.supervisor.wait_for(acquire).await??;
                 Ok(lock.map(|lock| self.services.advisory_locks.lock().add(name.clone(), lock)).is_some())
             }

@@ -6,10 +6,10 @@
 
 use sql_types::SqlResult;
 
-use super::{PreparedSql, SqlSession, StatementOutcome, run::JobOutput};
+use super::{PreparedSql, SqlSession, StatementOutcome, jobs::JobOutput};
 use crate::{
     ddl::SchemaChangeOutcome,
-    executor::{Attempts, BuildStage, IndexBuild},
+    executor::{Attempts, BuildStage, IndexBuild, Purpose},
 };
 
 impl SqlSession {
@@ -27,7 +27,7 @@ impl SqlSession {
         {
             self.fail();
             self.services.canceller.reset();
-            self.deadline = None;
+            self.supervisor.deadline = None;
             // The client needs the first error. If the removal fails too, the index stays invalid.
             let removal = IndexBuild { stage: BuildStage::End { is_complete: false }, ..first };
             let _ = self.run_build_steps(statement, removal).await;
@@ -39,8 +39,7 @@ impl SqlSession {
     async fn run_build_steps(&mut self, statement: &PreparedSql, mut step: IndexBuild) -> SqlResult<()> {
         loop {
             self.supervisor().check_stop()?;
-            let mut attempts = Attempts::default();
-            attempts.index_build = Some(step);
+            let attempts = Attempts::new(Vec::new(), Purpose::BuildIndex(step));
             let JobOutput::IndexBuild(next) = self.run_job(statement, attempts, true).await? else {
                 return Ok(());
             };

@@ -7,10 +7,10 @@ use sql_types::{SqlError, SqlResult};
 
 use super::{
     SqlSession,
-    run::{Job, JobOutput, Work},
+    jobs::{Job, JobOutput, Work},
 };
 use crate::{
-    executor::{Attempts, BoundRead},
+    executor::{Attempts, BoundRead, Purpose},
     interruption::read_only_error,
     key_operations::{KeyRead, Mutations},
     results::ResultRows,
@@ -22,9 +22,9 @@ impl SqlSession {
     /// # Errors
     /// 42P01, 42703 or 42704 for an unknown table, column or index. Those of decoding the keys, and those of a query.
     pub async fn read(&mut self, read: &Arc<KeyRead>) -> SqlResult<ResultRows> {
-        let mut attempts = Attempts::default();
-        attempts.is_exclusive = read.is_exclusive && !self.state.variables.is_read_only();
-        match self.run_operation(Work::Read(read), attempts).await? {
+        let is_exclusive = read.is_exclusive && !self.state.variables.is_read_only();
+        let purpose = if is_exclusive { Purpose::ExclusiveRead } else { Purpose::Plain };
+        match self.run_operation(Work::Read(read), Attempts::new(Vec::new(), purpose)).await? {
             JobOutput::Stream(rows) => Ok(rows),
             _ => Err(SqlError::internal("the read has returned no rows")),
         }

@@ -9,9 +9,9 @@ use kv::{KvError, KvSavepoint, KvTransaction, LockMode};
 use sql_syntax::ast::{QualifiedName, TableLockMode};
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{SqlSession, StatementOutcome, run::lost_error};
+use super::{SqlSession, StatementOutcome, boxing::boxed, control::open_transaction};
 use crate::{
-    executor::{Attempts, Effects},
+    executor::{Attempts, Effects, Purpose, RareEffects},
     interruption::{lock_not_available, sql_error},
     keys::{Users, users_in},
     privileges::Protected,
@@ -70,8 +70,8 @@ impl SqlSession {
         if locks.is_empty() {
             return Ok(Vec::new());
         }
-        let supervisor = self.supervisor();
-        supervisor.wait_for(self.transaction()?.lock_within(locks, waits, timeout)).await?.map_err(sql_error)
+        let transaction = &open_transaction(&mut self.block)?.transaction;
+        self.supervisor.wait_for(transaction.lock_within(locks, waits, timeout)).await?.map_err(sql_error)
     }
 
     /// Releases the locks of the statement's earlier runs, unless it has done so too often.
@@ -92,52 +92,31 @@ impl SqlSession {
         earlier: &mut EarlierLocks,
     ) -> SqlResult<bool> {
         if !effects.locks.starts_with(&earlier.taken) && earlier.may_release() {
-            let refused = BTreeSet::from_iter(self.lock(&effects.locks, false).await?);
+            let refused = BTreeSet::from_iter(boxed(|| self.lock(&effects.locks, false)).await?);
             // PostgreSQL does not see these rows either, because it reads only its locked rows again.
             let may_skip = earlier.is_query && self.state.variables.isolation() == Isolation::ReadCommitted;
             if !refused.is_empty() && may_skip && earlier.are_new_and_early(&refused, &effects.locks) {
-                attempts.skipped.get_mut().extend(refused);
+                attempts.skip(refused);
                 return Ok(false);
             }
             if !refused.is_empty() {
                 self.release_earlier(earlier)?;
             }
         }
-        if !(effects.optional_locks.is_empty() && effects.immediate_locks.is_empty()) {
-            let of_tables: Vec<_> =
-                effects.locks.iter().filter(|(_, mode)| mode.is_of_table()).cloned().collect();
-            self.lock(&of_tables, true).await?;
-        }
-        let before = self.transaction()?.savepoint();
-        let refused = self.lock(&effects.optional_locks, false).await?;
-        if !refused.is_empty() {
-            // The next run may take other rows. A step of an index build goes on with those before the first refusal.
-            if attempts.index_build.is_none() {
-                self.transaction()?.release_locks(before);
-            }
-            attempts.skipped.get_mut().extend(refused);
-            attempts.was_refused = true;
+        if let Some(rare) = effects.rare.get().filter(|rare| rare.tries_locks())
+            && !boxed(|| self.try_locks(&effects.locks, rare, attempts)).await?
+        {
             return Ok(false);
         }
-        match self.lock(&effects.immediate_locks, false).await?.first().map(|key| users_in(key)) {
-            None => {}
-            Some(Some(Users::TemporaryObjects(oid))) => {
-                let name = Protected::definition(&self.state.schema, oid).map_or("", |found| found.name);
-                let message =
-                    format!("cannot drop {name} because a temporary object of another session depends on it");
-                return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));
-            }
-            Some(_) => return Err(lock_not_available("row")),
-        }
-        match self.wait_for_locks(&effects.locks, effects.lock_timeout).await {
+        match self.wait_for_locks(&effects.locks, effects.lock_timeout()).await {
             // An interval also has rows that the statement does not change, so no order of the clients could avoid this.
             Err(error)
                 if error.code == SqlState::DEADLOCK_DETECTED
-                    && !effects.deadlock_locks.is_empty()
+                    && !effects.rare.deadlock_locks.is_empty()
                     && earlier.may_release() =>
             {
                 self.release_earlier(earlier)?;
-                Box::pin(self.wait_for_locks(&effects.deadlock_locks, effects.lock_timeout))
+                boxed(|| self.wait_for_locks(&effects.rare.deadlock_locks, effects.lock_timeout()))
                     .await
                     .map(|()| false)
             }
@@ -150,6 +129,42 @@ impl SqlSession {
                 Err(error.with_hint("End their sessions, or use WITH (FORCE)."))
             }
             outcome => outcome.map(|()| true),
+        }
+    }
+
+    /// Takes the locks for which a run does not wait, after the locks of tables among `awaited`. Returns `false` if an
+    /// optional lock is refused.
+    async fn try_locks(
+        &mut self,
+        awaited: &Locks,
+        effects: &RareEffects,
+        attempts: &mut Attempts,
+    ) -> SqlResult<bool> {
+        let of_tables: Vec<_> = awaited.iter().filter(|(_, mode)| mode.is_of_table()).cloned().collect();
+        self.lock(&of_tables, true).await?;
+
+        let before = self.transaction()?.savepoint();
+        let refused = self.lock(&effects.optional_locks, false).await?;
+        if !refused.is_empty() {
+            // The next run may take other rows. A step of an index build goes on with those before the first refusal.
+            if !matches!(attempts.purpose, Purpose::BuildIndex(_)) {
+                self.transaction()?.release_locks(before);
+            }
+            attempts.skip(refused);
+            attempts.record_refusal();
+            return Ok(false);
+        }
+
+        let refused = self.lock(&effects.immediate_locks, false).await?;
+        match refused.first().map(|key| users_in(key)) {
+            None => Ok(true),
+            Some(Some(Users::TemporaryObjects(oid))) => {
+                let name = Protected::definition(&self.state.schema, oid).map_or("", |found| found.name);
+                let message =
+                    format!("cannot drop {name} because a temporary object of another session depends on it");
+                Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message))
+            }
+            Some(_) => Err(lock_not_available("row")),
         }
     }
 
@@ -174,8 +189,11 @@ impl SqlSession {
         let mut unchecked: Vec<_> =
             effects.locks.iter().filter(|(_, mode)| is_unchecked(*mode)).cloned().collect();
         // Once the rows are locked, their keys cannot change again.
-        if earlier.taken.is_empty() && self.state.variables.isolation() == Isolation::ReadCommitted {
-            unchecked.extend(effects.key_shared_rows.drain(..).map(|key| (key, LockMode::Share)));
+        if let Some(rare) = effects.rare.get_mut()
+            && earlier.taken.is_empty()
+            && self.state.variables.isolation() == Isolation::ReadCommitted
+        {
+            unchecked.extend(rare.key_shared_rows.drain(..).map(|key| (key, LockMode::Share)));
         }
         let had_locks = !earlier.taken.is_empty();
         earlier.taken = std::mem::take(&mut effects.locks);
@@ -184,7 +202,7 @@ impl SqlSession {
             // If the locks were lost with their leader, other writers could make a long statement run again for ever.
             Err(KvError::Conflict) if had_locks && !earlier.taken.is_empty() => {
                 transaction.doubt_locks();
-                Box::pin(self.wait_for_locks(&earlier.taken, effects.lock_timeout)).await.map(|()| false)
+                boxed(|| self.wait_for_locks(&earlier.taken, effects.lock_timeout())).await.map(|()| false)
             }
             Err(KvError::Conflict) => Ok(false),
             other => other.map(|()| true).map_err(sql_error),
@@ -192,8 +210,7 @@ impl SqlSession {
     }
 
     fn transaction_and_state(&mut self) -> SqlResult<(&mut KvTransaction, &SessionState)> {
-        let open = self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
-        Ok((&mut open.transaction, &self.state))
+        Ok((&mut open_transaction(&mut self.block)?.transaction, &self.state))
     }
 
     /// Runs `LOCK TABLE`. It returns nothing about the data, so a later statement still takes the snapshot.

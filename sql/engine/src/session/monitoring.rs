@@ -1,5 +1,7 @@
 //! Publishes the state of this session for `pg_stat_activity`.
 
+use std::sync::Arc;
+
 use super::{PreparedSql, SqlSession, TransactionStatus};
 use crate::progress::{CommandProgress, Progress};
 
@@ -35,7 +37,10 @@ impl SqlSession {
         };
         status.changed_at = self.state.now();
         status.transaction_time = self.block.as_ref().map(|_| self.state.transaction_time);
-        status.application = self.state.variables.application_name().clone();
+        let application = self.state.variables.application_name();
+        if !Arc::ptr_eq(&status.application, application) {
+            status.application = application.clone();
+        }
     }
 
     pub(super) fn count_transaction(&self, has_committed: bool) {

@@ -6,7 +6,7 @@ use kv::TransactionId;
 use sql_types::{SqlError, SqlResult, SqlState};
 use tokio::sync::Notify;
 
-use super::{SqlSession, run::lost_error};
+use super::{SqlSession, control::lost_error};
 use crate::{
     interruption::sql_error,
     keys::notification_key,
@@ -25,24 +25,21 @@ const CATCH_UP_TIME: Duration = Duration::from_millis(500);
 pub(super) type Channels = Arc<BTreeSet<String>>;
 
 /// The different notifications of a transaction, in their order.
+#[derive(Default)]
 pub(super) struct SentNotifications {
     list: Vec<Arc<Notification>>,
     known: BTreeSet<Arc<Notification>>,
     bytes: usize,
-    memory: Reservation,
+    memory: Option<Reservation>,
 }
 
 impl SentNotifications {
-    pub(super) fn new(memory: &QueryMemory) -> SentNotifications {
-        SentNotifications { list: Vec::new(), known: BTreeSet::new(), bytes: 0, memory: memory.reservation() }
-    }
-
     /// Returns the position for [`SentNotifications::roll_back_to`].
     pub(super) fn position(&self) -> usize {
         self.list.len()
     }
 
-    pub(super) fn add(&mut self, notification: Notification) -> SqlResult<()> {
+    pub(super) fn add(&mut self, notification: Notification, pool: &QueryMemory) -> SqlResult<()> {
         let notification = Arc::new(notification);
         if self.known.insert(notification.clone()) {
             self.bytes += notification.memory_bytes();
@@ -53,7 +50,7 @@ impl SentNotifications {
                 format!("the notifications of a transaction can have at most {} MiB", MAX_SENT_BYTES >> 20);
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
-        self.memory.resize(self.bytes)
+        self.memory.get_or_insert_with(|| pool.reservation()).resize(self.bytes)
     }
 
     pub(super) fn roll_back_to(&mut self, position: usize) {

@@ -1,43 +1,27 @@
-//! Parses and prepares statements, and keeps their plans until the schema or the statistics change.
+//! Prepares statements, and keeps their plans until the schema or the statistics change.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
 use sql_syntax::{Dialect, STEPS_PER_TEXT_BYTE, ast::Statement};
 use sql_types::{SqlError, SqlResult, SqlState, SqlType, TypeTree, count_steps};
 
-use super::SqlSession;
+use super::{SqlSession, statement_cache::StatementCache};
 use crate::{
-    activity::shown_text,
     binder::{bind_statement, bind_with_literals_of},
     executor::{
         Attempts, CachedPlan, Executor, estimated_memory,
-        prepared_sql::{LITERAL_SETTINGS, NamedStatement, ParsedStatement, PreparedSql, undefined_statement},
+        prepared_sql::{
+            LITERAL_SETTINGS, NamedStatement, Parsed, ParsedStatement, PreparedSql, undefined_statement,
+        },
+        templates::FilledTemplate,
     },
     interruption::sql_error,
-    limits::{QueryMemory, Reservation},
     plan::Plan,
     schema::FIRST_USER_OID,
     variables::Isolation,
 };
-
-/// Total length of the texts whose statements and plans a session remembers, for clients that name no statements.
-const MAX_RECENT_BYTES: usize = 16 << 10;
-
-/// The statements that a session remembers.
-pub(super) struct StatementCache {
-    recent: BTreeMap<String, Vec<ParsedStatement>>,
-    recent_bytes: usize,
-    /// Accounts for the statements of the last text, until the next text or sync.
-    pub(super) last_text: Reservation,
-}
-
-impl StatementCache {
-    pub(super) fn new(pool: &QueryMemory) -> StatementCache {
-        StatementCache { recent: BTreeMap::new(), recent_bytes: 0, last_text: pool.reservation() }
-    }
-}
 
 /// Returns whether preparing the statement also plans it. `COPY FROM` is planned only when it runs.
 fn has_plan(statement: &Statement) -> bool {
@@ -47,47 +31,6 @@ fn has_plan(statement: &Statement) -> bool {
 }
 
 impl SqlSession {
-    /// Splits a text into its statements.
-    ///
-    /// # Errors
-    /// 42601 for wrong syntax, 0A000 for unsupported syntax, and 54001 or 54000 if the text is too complex.
-    pub async fn parse(&mut self, text: &str) -> SqlResult<Vec<ParsedStatement>> {
-        if let Some(statements) = self.statements.recent.get(text) {
-            return Ok(statements.clone());
-        }
-        let (supervisor, cache) = (self.supervisor(), &mut self.statements);
-        let (database, dialect) = (&self.state.schema.database.name, self.state.dialect);
-        cache.last_text.clear();
-        let parse = || {
-            cache.last_text.resize(estimated_memory(text.len()))?;
-            match dialect {
-                Dialect::GoogleSql => {
-                    sql_syntax::googlesql::parse_statement(text).map(|(only, names)| (vec![only], names))
-                }
-                _ => sql_syntax::parse_in(dialect, text, database).map(|statements| (statements, Vec::new())),
-            }
-        };
-        let (statements, names) = supervisor.run(parse).await?;
-        // The statements for roles may have passwords.
-        let role = statements
-            .iter()
-            .find_map(|one| if let Statement::Role { action, .. } = one { Some(action) } else { None });
-        let shown = shown_text(role.map_or(text, |action| action.command_name()));
-        let statements: Vec<_> = statements
-            .into_iter()
-            .map(|one| ParsedStatement::in_dialect(dialect, one, names.clone(), text.len(), shown.clone()))
-            .collect();
-        // A text without parameters has its values inside, and rarely comes again.
-        if text.len() <= MAX_RECENT_BYTES / 4 && (text.contains('$') || !names.is_empty()) {
-            if cache.recent_bytes + text.len() > MAX_RECENT_BYTES {
-                (cache.recent, cache.recent_bytes) = (BTreeMap::new(), 0);
-            }
-            cache.recent_bytes += text.len();
-            cache.recent.insert(text.to_owned(), statements.clone());
-        }
-        Ok(statements)
-    }
-
     /// Finds the types of a statement's parameters and of its result. The use of a parameter decides its type if that
     /// is missing in `parameter_types`.
     pub async fn prepare(
@@ -107,6 +50,11 @@ impl SqlSession {
         declared: Vec<Option<TypeTree>>,
     ) -> BoxFuture<'_, SqlResult<Arc<PreparedSql>>> {
         Box::pin(async move {
+            // The client must not see the parameters of a template.
+            let statement = match statement.filled.clone() {
+                Some(filled) => ParsedStatement::of_tree(self.own_tree(&filled).await?),
+                None => statement,
+            };
             let parameter_types = declared
                 .iter()
                 .map(|given| given.as_ref().map_or(SqlType::TEXT, |tree| tree.sql_type))
@@ -121,7 +69,7 @@ impl SqlSession {
             };
             prepared.memory = Some(Arc::new(self.services.memory.keep(prepared.memory_bytes(), 0)?));
             let parsed = prepared.parsed.clone();
-            let Some(statement) = parsed.0.as_ref().map(|parsed| &parsed.statement) else {
+            let Some(statement) = parsed.tree.as_ref().map(|parsed| &parsed.statement) else {
                 return Ok(Arc::new(prepared));
             };
             self.begin_statement(statement)?;
@@ -164,7 +112,7 @@ impl SqlSession {
         attempts: &mut Attempts,
     ) -> SqlResult<Arc<Plan>> {
         let mut plan = self.cached_plan(prepared, attempts).await?;
-        if plan.parameter_types != prepared.parameter_types {
+        if prepared.parsed.filled.is_none() && plan.parameter_types != prepared.parameter_types {
             let declared = prepared.declared_types.iter().flatten().cloned().chain(std::iter::repeat(None));
             let declared_types = Some(
                 declared
@@ -200,8 +148,22 @@ impl SqlSession {
         prepared: &PreparedSql,
         attempts: &mut Attempts,
     ) -> SqlResult<Arc<Plan>> {
-        let parsed =
-            prepared.parsed.0.as_ref().ok_or_else(|| SqlError::internal("an empty statement has no plan"))?;
+        let mut own_tree = None;
+        if let Some(filled) = &prepared.parsed.filled {
+            if filled.own_tree.get().is_none()
+                && let Some(plan) = self.template_plan(filled, attempts).await
+            {
+                return Ok(plan);
+            }
+            // The template may have failed because of a cancellation or a timeout.
+            self.supervisor.check_stop()?;
+            own_tree = Some(Box::pin(self.own_tree(filled)).await?);
+        }
+
+        let parsed = own_tree
+            .as_ref()
+            .or(prepared.parsed.tree.as_ref())
+            .ok_or_else(|| SqlError::internal("an empty statement has no plan"))?;
         if let Some(settings) = &prepared.literal_settings
             && *settings != self.literal_settings()?
         {
@@ -220,16 +182,50 @@ impl SqlSession {
                 return Ok(known.plan.clone());
             }
         }
-        let plan = |executor: &Executor<'_>| {
-            count_steps(STEPS_PER_TEXT_BYTE * parsed.text_bytes)?;
-            let plan = bind_statement(executor.state, &parsed.statement, prepared.declared_types.as_deref())?;
-            Ok(CachedPlan::new(plan, executor, estimated_memory(parsed.text_bytes) / 2)?)
-        };
-        let known = Arc::new(
-            self.with_executor(attempts, plan).await.map_err(|error| self.state.schema.name_types(error))?,
-        );
+        let known = Arc::new(self.new_plan(parsed, prepared.declared_types.as_deref(), attempts).await?);
         *parsed.plan.lock() = Some((known.clone(), prepared.declared_types.clone()));
         Ok(known.plan.clone())
+    }
+
+    /// Returns the plan of a template, and makes the literals the parameters in `attempts`. Returns `None` if the statement
+    /// needs a plan of its own, which also reports any error.
+    async fn template_plan(&mut self, filled: &FilledTemplate, attempts: &mut Attempts) -> Option<Arc<Plan>> {
+        // An earlier run may have left values. The plan must not depend on them.
+        attempts.parameters.clear();
+        let template = &filled.template;
+        let known = match template.current_plan(&self.state, &self.services) {
+            Some(known) => known,
+            None => {
+                let declared = filled.declared_types();
+                let cached = Box::pin(self.new_plan(&template.tree, Some(&declared[..]), attempts)).await;
+                template.keep_plan(cached.inspect_err(|_| template.give_up()).ok()?)
+            }
+        };
+        let plan = known.for_all_values()?;
+
+        // Each run converts the literals again, because the schema and the time of the transaction may have changed.
+        let (types, state) = (&plan.parameter_types[..], &self.state);
+        let values = if filled.parses_strings(types) {
+            self.supervisor().run(|| filled.values(types, state)).await
+        } else {
+            filled.values(types, state)
+        };
+        attempts.parameters = values.ok()?;
+        Some(plan)
+    }
+
+    async fn new_plan(
+        &mut self,
+        parsed: &Parsed,
+        declared: Option<&[Option<TypeTree>]>,
+        attempts: &mut Attempts,
+    ) -> SqlResult<CachedPlan> {
+        let plan = |executor: &Executor<'_>| {
+            count_steps(STEPS_PER_TEXT_BYTE * parsed.text_bytes)?;
+            let plan = bind_statement(executor.state, &parsed.statement, declared)?;
+            Ok(CachedPlan::new(plan, executor, estimated_memory(parsed.text_bytes) / 2)?)
+        };
+        self.with_executor(attempts, plan).await.map_err(|error| self.state.schema.name_types(error))
     }
 
     fn literal_settings(&self) -> SqlResult<Arc<[String]>> {
@@ -248,8 +244,11 @@ impl SqlSession {
         for (name, value) in LITERAL_SETTINGS.iter().zip(settings) {
             earlier.variables.set_text(name, Some(value), true)?;
         }
-        let parsed =
-            prepared.parsed.0.as_ref().ok_or_else(|| SqlError::internal("an empty statement has no plan"))?;
+        let parsed = prepared
+            .parsed
+            .tree
+            .as_ref()
+            .ok_or_else(|| SqlError::internal("an empty statement has no plan"))?;
         let plan = |executor: &Executor<'_>| {
             count_steps(STEPS_PER_TEXT_BYTE * parsed.text_bytes)?;
             let declared = prepared.declared_types.as_deref();

@@ -8,7 +8,7 @@ use kv::{KvError, LockMode};
 use sql_syntax::Dialect;
 use sql_types::SqlResult;
 
-use super::{SqlSession, run::open_transaction};
+use super::{SqlSession, control::open_transaction};
 use crate::{
     interruption::{read_with, sql_error},
     keys::{Users, definition_key, lock_mark_key, users_key},
@@ -18,8 +18,8 @@ use crate::{
 
 /// Returns whether a lock of the transaction already keeps `LOCK TABLE` out. It must not wait behind such a statement then.
 fn may_read(transaction: &kv::KvTransaction, database: u32, oid: u32) -> bool {
-    let keys = [users_key(database, Users::Readers(oid)), definition_key(database, oid)];
-    keys.iter().any(|key| transaction.holds(key, LockMode::AccessShare))
+    transaction.holds(&users_key(database, Users::Readers(oid)), LockMode::AccessShare)
+        || transaction.holds(&definition_key(database, oid), LockMode::AccessShare)
 }
 
 impl SqlSession {
@@ -30,7 +30,8 @@ impl SqlSession {
             return Ok(Vec::new());
         }
         let has_no_effect = is_alone && matches!(plan.action, Action::Select(_)) && !plan.layout.has_calls;
-        let (database, transaction) = (&self.state.schema.database, open_transaction(&self.block)?);
+        let database = &self.state.schema.database;
+        let transaction = &open_transaction(&mut self.block)?.transaction;
         let may_skip = has_no_effect && plan.layout.rules.is_empty();
         let needs_lock = |oid: &u32| {
             let is_skipped = may_skip && self.metadata.is_unmarked(transaction, database, *oid);

@@ -4,7 +4,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use sql_types::SqlResult;
 
-use super::Supervisor;
+use super::{Supervisor, boxing::boxed};
 use crate::{
     results::{CommandTag, LaterRows, ResultRows},
     row_queue::RowBlock,
@@ -18,8 +18,7 @@ impl Supervisor {
     /// Those of the result's query, and 57014 after a cancellation or a timeout. All later calls then fail too.
     pub async fn load_rows(&self, rows: &mut ResultRows) -> SqlResult<bool> {
         while rows.rows.is_empty() && !rows.is_loaded() {
-            // The future is large, and most statements do not need it.
-            Box::pin(self.load_block(rows)).await.inspect_err(|error| rows.fail(error))?;
+            boxed(|| self.load_block(rows)).await.inspect_err(|error| rows.fail(error))?;
         }
         Ok(!rows.rows.is_empty())
     }

@@ -6,7 +6,11 @@ use core_types::ReadTier;
 use runtime::compute::{ComputePermit, is_compute_thread};
 use sql_types::SqlResult;
 
-use super::{SqlSession, control::OpenTransaction, host::StatementHost, run::lost_error};
+use super::{
+    SqlSession,
+    boxing::boxed,
+    control::{OpenTransaction, open_transaction},
+};
 use crate::{
     executor::{Attempts, Executor, refuse_waits},
     interruption::{Interruption, RunResult, Wait, sql_error},
@@ -67,10 +71,10 @@ impl SqlSession {
                     self.admit_temporary_sequence()?;
                 }
                 let own = self.engine.sequences.reserve(&self.client, sequence.clone(), wanted).await?;
-                attempts.drawn.get_mut().add(sequence.storage, own);
+                attempts.add_numbers(sequence.storage, own);
             }
         }
-        self.supervisor().check_stop()
+        self.supervisor.check_stop()
     }
 
     /// Repeats `work` on the transaction's snapshot until nothing interrupts it. Its locks and other effects are dropped.
@@ -79,14 +83,13 @@ impl SqlSession {
         attempts: &mut Attempts,
         mut work: impl FnMut(&Executor<'_>) -> RunResult<T>,
     ) -> SqlResult<T> {
-        let (supervisor, mut retry) = (self.supervisor(), Retry::new(ReadTier::Memory));
+        let mut retry = Retry::new(ReadTier::Memory);
         loop {
             if retry.tier == ReadTier::Disk {
-                supervisor.leave_worker().await?;
+                self.supervisor.leave_worker().await?;
             }
             let tier = if is_compute_thread() { ReadTier::Disk } else { retry.tier };
-            let OpenTransaction { transaction, writer, .. } =
-                self.block.as_mut().and_then(|block| block.open.as_mut()).ok_or_else(lost_error)?;
+            let OpenTransaction { transaction, writer, .. } = open_transaction(&mut self.block)?;
             let run = || {
                 work(&Executor::new(
                     transaction,
@@ -98,36 +101,24 @@ impl SqlSession {
                     tier,
                 ))
             };
-            let need = match supervisor.attempt(tier == ReadTier::Memory, run) {
+            let need = match self.supervisor.attempt(tier == ReadTier::Memory, run) {
                 Ok(Ok(output)) => return Ok(output),
                 Ok(Err(need)) => need,
                 Err(stop) => stop.into(),
             };
-            Box::pin(self.provide(need, &mut retry, attempts)).await?;
+            boxed(|| self.provide(need, &mut retry, attempts)).await?;
         }
     }
 
     /// Gets what the last run has lacked from another node. Returns `false` if it has lacked nothing of this kind.
     async fn fetch_missing(&mut self) -> SqlResult<bool> {
-        let supervisor = self.supervisor();
-        supervisor.wait_for(self.transaction()?.fetch_missing()).await?.map_err(sql_error)
+        let transaction = &open_transaction(&mut self.block)?.transaction;
+        self.supervisor.wait_for(transaction.fetch_missing()).await?.map_err(sql_error)
     }
 
     /// Waits without a thread, between two runs of a statement.
     pub(super) async fn wait(&mut self, wait: &Wait) -> SqlResult<bool> {
-        let open = self.block.as_ref().and_then(|block| block.open.as_ref()).ok_or_else(lost_error)?;
-        self.host().wait(&open.transaction, wait).await
-    }
-
-    pub(super) fn host(&self) -> StatementHost<'_> {
-        StatementHost {
-            services: &self.services,
-            supervisor: self.supervisor(),
-            client: &self.client,
-            rights: &self.state.rights,
-            advisory_locks: &self.engine.advisory_locks,
-            node: self.node,
-            lock_timeout: self.state.variables.lock_timeout(),
-        }
+        let (open, host) = self.transaction_and_host()?;
+        host.wait(&open.transaction, wait).await
     }
 }

@@ -6,7 +6,7 @@ use api::AccessChange;
 use sql_syntax::ast::RoleAction;
 use sql_types::{SqlError, SqlResult, SqlState};
 
-use super::{SqlSession, StatementOutcome, run::Job};
+use super::{SqlSession, StatementOutcome, jobs::Job};
 use crate::{
     executor::CommitStep,
     results::Notice,

@@ -8,7 +8,7 @@ use runtime::request_memory::unmeasured;
 use sql_syntax::Dialect;
 use sql_types::SqlResult;
 
-use super::{SqlSession, run::open_transaction};
+use super::{SqlSession, boxing::boxed, control::open_transaction};
 use crate::{
     access::Privilege,
     engine::SqlEngine,
@@ -41,24 +41,17 @@ fn shared_schema(
 impl SqlSession {
     pub(super) async fn load_schema(&mut self) -> SqlResult<()> {
         // Each new snapshot comes here.
-        self.seen.timestamp = self.transaction()?.snapshot_timestamp().max(self.seen.timestamp);
-        if !self.metadata.sees(open_transaction(&self.block)?, &self.state.schema) {
-            let (engine, known) = (self.engine.clone(), self.state.schema.clone());
-            let load = |executor: &Executor<'_>| {
-                let transaction = &*executor.transaction();
-                with_temporary_objects(
-                    transaction,
-                    shared_schema(&engine, transaction, &known, executor.tier)?,
-                )
-            };
-            self.state.schema = Box::pin(self.load_shared(load)).await?;
+        let transaction = &open_transaction(&mut self.block)?.transaction;
+        self.seen.timestamp = transaction.snapshot_timestamp().max(self.seen.timestamp);
+        if !self.metadata.sees(transaction, &self.state.schema) {
+            boxed(|| self.replace_schema()).await?;
         }
         let may_be_old = (self.state.variables.isolation() != Isolation::ReadCommitted
             || self.block().is_stale)
             && !self.state.rights.is_superuser();
         let latest = if may_be_old { self.reader_of_newer_schema()? } else { None };
         if let Some(latest) = latest {
-            Box::pin(self.load_update(&latest)).await?;
+            boxed(|| self.load_update(&latest)).await?;
         } else if self.state.rights.schema_update.is_some() {
             Arc::make_mut(&mut self.state.rights).schema_update = None;
         }
@@ -69,9 +62,20 @@ impl SqlSession {
         Ok(())
     }
 
+    /// Gives the session the schema that its transaction sees, with the temporary objects.
+    async fn replace_schema(&mut self) -> SqlResult<()> {
+        let (engine, known) = (self.engine.clone(), self.state.schema.clone());
+        let load = |executor: &Executor<'_>| {
+            let transaction = &*executor.transaction();
+            with_temporary_objects(transaction, shared_schema(&engine, transaction, &known, executor.tier)?)
+        };
+        self.state.schema = self.load_shared(load).await?;
+        Ok(())
+    }
+
     /// Returns a reader of this node's latest commits, unless it sees the session's schema too.
     pub(super) fn reader_of_newer_schema(&mut self) -> SqlResult<Option<Box<KvTransaction>>> {
-        let latest = open_transaction(&self.block)?.latest_reader();
+        let latest = self.transaction()?.latest_reader();
         Ok(latest.filter(|latest| !self.metadata.sees(latest, &self.state.schema)).map(Box::new))
     }
 

@@ -15,11 +15,7 @@ use runtime::{
 use sql_types::{Datum, SqlError, SqlResult};
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::{
-    SqlSession, Supervisor,
-    host::at_once,
-    run::{Job, lost_error},
-};
+use super::{SqlSession, Supervisor, control::lost_error, host::at_once, jobs::Job};
 use crate::{
     executor::{Attempts, BoundRead, Effects, Executor, WriterState, refuse_waits},
     interruption::Interruption,
@@ -123,8 +119,8 @@ impl SqlSession {
         let (reader, mut writer) =
             (self.transaction()?.reader(), WriterState::new(&self.state, &services.memory));
         // The query must know which tables have placeholders, and not which rows.
-        let pending_tables = self.block().open.iter().flat_map(|open| open.writer.pending_rows.keys());
-        writer.pending_rows = pending_tables.map(|oid| (*oid, Default::default())).collect();
+        let pending_tables = self.block().open.iter().flat_map(|open| open.writer.rare.pending_rows.keys());
+        writer.rare.pending_rows = pending_tables.map(|oid| (*oid, Default::default())).collect();
         let pin = reader.pin_snapshot();
         let permit = supervisor.wait_for(services.threads.acquire(services.user.as_deref())).await?;
         let (sender, receiver) = row_queue(canceller.clone());

@@ -2,11 +2,19 @@
 //!
 //! A piece begins on the connection's worker thread. If it turns out to be long, it is repeated on a statement thread.
 
-use std::{future::Future, sync::Arc, time::Duration};
+use std::{
+    future::{Future, poll_fn},
+    pin::pin,
+    sync::Arc,
+    task::Poll,
+    time::Duration,
+};
 
-use runtime::{compute::is_compute_thread, task};
+use futures_util::future::BoxFuture;
+use runtime::{compute::is_compute_thread, request_memory, task};
 use sql_types::{LONG_WORK_STEPS, SqlError, SqlResult, WorkStop, supervise};
 
+use super::boxing::boxed;
 use crate::{
     executor::Services,
     interruption::Interruption,
@@ -18,6 +26,8 @@ use crate::{
 const TIMED_STEPS: usize = 2048;
 /// Time after which work leaves its worker thread, even if it has counted few steps.
 const MAX_WORKER_TIME: Duration = Duration::from_millis(5);
+/// Number of bytes that no work can allocate. Excluding them resets a meter, whose count is never negative.
+const ALL_BYTES: isize = isize::MAX / 2;
 
 /// Applies the limits of one statement or message: its time, its memory, and requests to cancel it.
 #[derive(Clone)]
@@ -26,19 +36,19 @@ pub struct Supervisor {
     /// Replaces the canceller of the session for a query that runs beside the session's statements.
     own_canceller: Option<Canceller>,
     /// The time since boot at which the work must stop.
-    deadline: Option<Duration>,
+    pub(super) deadline: Option<Duration>,
     /// `false` if only the end of the connection stops the work.
     is_cancellable: bool,
 }
 
 impl Supervisor {
-    pub(super) fn new(services: Arc<Services>, deadline: Option<Duration>) -> Supervisor {
-        Supervisor { services, own_canceller: None, deadline, is_cancellable: true }
+    pub(super) fn new(services: Arc<Services>) -> Supervisor {
+        Supervisor { services, own_canceller: None, deadline: None, is_cancellable: true }
     }
 
     /// Returns the supervisor of a query that only `canceller` stops. The statements that read its rows have the timeouts.
     pub(super) fn of_stream(services: Arc<Services>, canceller: Canceller) -> Supervisor {
-        Supervisor { own_canceller: Some(canceller), ..Supervisor::new(services, None) }
+        Supervisor { own_canceller: Some(canceller), ..Supervisor::new(services) }
     }
 
     fn canceller(&self) -> &Canceller {
@@ -86,7 +96,14 @@ impl Supervisor {
                 steps >= LONG_WORK_STEPS || now >= *timed_since.get_or_insert(now) + MAX_WORKER_TIME;
             if is_long { Err(WorkStop::NeedsThread) } else { Ok(()) }
         };
-        self.services.memory.meter().measure(|| supervise(check, work))
+
+        // Long work needs a meter of its own, because it may run beside the session's statements.
+        let own_meter = (!must_be_short).then(|| self.services.memory.meter());
+        own_meter.as_ref().unwrap_or(&self.services.short_work_meter).measure(|| {
+            let outcome = supervise(check, work);
+            request_memory::exclude(ALL_BYTES);
+            outcome
+        })
     }
 
     /// Lets other sessions run, if this one has had its worker thread for long enough.
@@ -103,8 +120,7 @@ impl Supervisor {
     pub async fn leave_worker(&self) -> SqlResult<()> {
         if !is_compute_thread() {
             let Services { threads, user, canceller, .. } = &*self.services;
-            // The future is large, and most statements do not need it.
-            let permit = Box::pin(self.wait_for(threads.acquire(user.as_deref()))).await?;
+            let permit = boxed(|| self.wait_for(threads.acquire(user.as_deref()))).await?;
             move_to_thread(permit, canceller.clone()).await;
         }
         Ok(())
@@ -126,6 +142,20 @@ impl Supervisor {
 
     /// Waits for `future`, unless the statement must stop before.
     pub(super) async fn wait_for<T>(&self, future: impl Future<Output = T>) -> SqlResult<T> {
+        let mut future = pin!(future);
+        // Most futures are ready at once, and need no timer and no place among those that a cancellation wakes.
+        let mut stop: Option<BoxFuture<'_, SqlError>> = None;
+        poll_fn(|context| {
+            if let Poll::Ready(output) = future.as_mut().poll(context) {
+                return Poll::Ready(Ok(output));
+            }
+            stop.get_or_insert_with(|| boxed(|| self.stopped())).as_mut().poll(context).map(Err)
+        })
+        .await
+    }
+
+    /// Waits until the statement must stop, and returns its error.
+    async fn stopped(&self) -> SqlError {
         let time_left = self.deadline.map(|deadline| self.services.clock.time_until(deadline));
         let deadline = async move {
             match time_left {
@@ -134,9 +164,8 @@ impl Supervisor {
             }
         };
         runtime::select! {
-            output = future => Ok(output),
-            error = self.canceller().cancelled(), if self.is_cancellable => Err(error),
-            () = deadline => Err(timeout_error()),
+            error = self.canceller().cancelled(), if self.is_cancellable => error,
+            () = deadline => timeout_error(),
         }
     }
 }

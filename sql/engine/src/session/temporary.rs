@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sql_types::{SqlError, SqlResult};
 
-use super::{SqlSession, run::Job};
+use super::{SqlSession, jobs::Job};
 use crate::executor::CommitStep;
 
 impl SqlSession {
@@ -30,7 +30,9 @@ impl SqlSession {
         }
         self.client.clear_private_keys();
         self.free_all_definitions();
-        Arc::make_mut(&mut self.sequence_values).remove_temporary();
+        if let Some(values) = &mut self.sequence_values {
+            Arc::make_mut(values).remove_temporary();
+        }
         self.temporary_memory.resize(0);
         Ok(())
     }

@@ -116,7 +116,7 @@ impl SqlSession {
     /// # Errors
     /// Those of [`SqlSession::sync`].
     pub fn commit_timed(&mut self) -> BoxFuture<'_, SqlResult<u64>> {
-        Box::pin(async move { self.commit_with(true).await?.ok_or_else(super::run::lost_error) })
+        Box::pin(async move { self.commit_with(true).await?.ok_or_else(super::control::lost_error) })
     }
 
     /// Returns the places that get the commit timestamp, or `None` if the commit needs no timestamp. With `is_timed`, it always does.
@@ -125,13 +125,13 @@ impl SqlSession {
         is_timed: bool,
     ) -> SqlResult<Option<Vec<(Vec<u8>, kv::TimestampField)>>> {
         let Some(open) = self.block.as_mut().and_then(|block| block.open.as_mut()) else { return Ok(None) };
-        if !is_timed && open.writer.pending_rows.is_empty() {
+        if !is_timed && !open.writer.has_pending_rows() {
             return Ok(None);
-        } else if !open.writer.etcd_reads.get_mut().0.conditions.is_empty() {
+        } else if open.writer.has_read_etcd() {
             return Err(SqlError::unsupported(
                 "etcd.kv in a transaction of Spanner, or beside a table with a change stream",
             ));
-        } else if open.writer.pending_rows.is_empty() {
+        } else if !open.writer.has_pending_rows() {
             return Ok(Some(Vec::new()));
         } else if !is_timed {
             open.transaction
@@ -151,11 +151,11 @@ impl SqlSession {
     pub async fn reset(&mut self) {
         self.state.partition = None;
         self.end_block(false);
-        self.services.advisory_locks.lock().unlock_all();
+        self.services.if_advisory_locks(|locks| locks.unlock_all());
         self.release_advisory_locks().await;
         let _ = self.state.variables.set("role", None, false);
         self.state.variables.reset_all();
-        self.sequence_values = Default::default();
+        self.sequence_values = None;
         self.notices.clear();
         self.statements.last_text.clear();
         self.show_idle();

@@ -5,10 +5,14 @@ use std::{sync::Arc, time::Duration};
 use api::Catalog;
 use core_types::ReadTier;
 use kv::{KvClient, KvTransaction};
-use runtime::{Entropy, compute::ComputeQueue, time::sleep};
+use runtime::{
+    Entropy,
+    compute::ComputeQueue,
+    time::{sleep, timeout},
+};
 use sql_types::{SqlResult, WorkStop, supervise};
 
-use super::{FEW_ROWS, RowChanges, Statistics, TableSummary};
+use super::{FEW_ROWS, MIN_AGE_US, RowChanges, Statistics, TableSummary};
 use crate::{
     interruption::{Interruption, RunResult, sql_error},
     keys::{definition_key, summary_key},
@@ -31,10 +35,9 @@ impl Statistics {
         entropy: &Entropy,
     ) {
         loop {
-            self.has_due.notified().await;
+            self.wait_for_due().await;
             sleep(DELAY).await;
-            let (began, due) = (self.clock.time_since_boot(), std::mem::take(&mut self.tables.lock().due));
-            let mut due = Vec::from_iter(due);
+            let (began, mut due) = (self.clock.time_since_boot(), self.take_due());
             while let Some((_, database)) = due.last().cloned() {
                 let storages =
                     due.extract_if(.., |(_, other)| *other == database).map(|(storage, _)| storage).collect();
@@ -43,6 +46,24 @@ impl Statistics {
             }
             sleep((self.clock.time_since_boot() - began).min(60 * DELAY) * PAUSE_FACTOR).await;
         }
+    }
+
+    /// Waits until the time of a due table has come, or until the due tables have changed.
+    async fn wait_for_due(&self) {
+        let first_us = self.tables.lock().due.values().map(|(due_us, _)| *due_us).min();
+        let Some(first_us) = first_us else { return self.has_due.notified().await };
+
+        // The wall clock may jump during the wait.
+        let wait_us = first_us.saturating_sub(self.clock.wall_micros()).min(MIN_AGE_US);
+        timeout(Duration::from_micros(wait_us), self.has_due.notified()).await;
+    }
+
+    /// Removes and returns the due tables whose time has come.
+    fn take_due(&self) -> Vec<(StorageId, Database)> {
+        let now_us = self.clock.wall_micros();
+        let mut tables = self.tables.lock();
+        let due = tables.due.extract_if(.., |_, (due_us, _)| *due_us <= now_us);
+        due.map(|(storage, (_, database))| (storage, database)).collect()
     }
 
     /// Renews all stored summaries after each round of erasure, if this is the first live node. Runs for ever.
@@ -137,8 +158,8 @@ impl Statistics {
         let now_us = self.clock.wall_micros().max(self.started_us);
         let mut tables = self.tables.lock();
         let entry = tables.entry(storage);
-        let (is_outdated, is_unstored) =
-            (entry.is_outdated(now_us, self.started_us), std::mem::take(&mut entry.is_unstored));
+        let is_outdated = entry.outdated_from_us(self.started_us).is_some_and(|from_us| from_us <= now_us);
+        let is_unstored = std::mem::take(&mut entry.is_unstored);
         let (mut summary, before) = (entry.summary.clone().filter(|_| is_unstored), entry.changes);
         drop(tables);
         if is_outdated || is_forced {

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use api::Principal;
-use core_types::GroupId;
+use core_types::{GroupId, ReadTier};
 use runtime::{Clock, Entropy};
 use sql_types::{SqlResult, SqlState};
 
@@ -168,4 +168,22 @@ fn the_cache_of_schemas_is_limited_by_their_size() {
         engine.cache_schema(Arc::new(DatabaseSchema { stored_bytes: MAX_SCHEMA_BYTES, ..empty }));
     }
     assert_eq!([1, 2, 3].map(|oid| engine.cached_schema(oid, 0).is_some()), [false, false, true]);
+}
+
+#[tokio::test]
+async fn the_indexes_of_a_table_follow_its_rows() {
+    let test = TestEngine::new(Settings::default());
+    let mut session = test.session().await;
+    let client = test.engine.client(&test.store, GroupId(9));
+    run(&mut session, "CREATE TABLE t (id serial PRIMARY KEY, a int UNIQUE, b int)").await.unwrap();
+
+    for change in ["CREATE INDEX ON t (b)", "TRUNCATE t", "ALTER TABLE t ALTER b TYPE text"].repeat(4) {
+        run(&mut session, change).await.unwrap();
+        let transaction = client.begin().await.unwrap();
+        let database = crate::schema_store::databases(&transaction, ReadTier::Disk).unwrap().remove(0);
+        let schema = crate::schema_store::load_schema(&transaction, &database, ReadTier::Disk).unwrap();
+        let table = schema.tables.values().next().unwrap();
+        let lowest = table.indexes.iter().filter_map(|index| index.storage).min().unwrap();
+        assert!(table.storage < lowest, "{change}");
+    }
 }

@@ -13,10 +13,20 @@ pub fn pad(datum: Datum, modifier: i32) -> Datum {
     match &datum {
         Datum::Array(_) => datum.clone().map_elements(|element| Ok(pad(element, modifier))).unwrap_or(datum),
         _ => match with_spaces(datum, modifier) {
-            Datum::Padded(text, spaces) => Datum::text([&*text, &*" ".repeat(spaces as usize)].concat()),
+            Datum::Padded(text, spaces) => spaced_text(&text, spaces as usize),
             other => other,
         },
     }
+}
+
+/// Builds a text with trailing spaces. A short one needs only the allocation of the value itself.
+fn spaced_text(text: &str, spaces: usize) -> Datum {
+    let mut buffer = [b' '; 256];
+    let Some(padded) = buffer.get_mut(..text.len() + spaces) else {
+        return Datum::text([text, " ".repeat(spaces).as_str()].concat());
+    };
+    padded[..text.len()].copy_from_slice(text.as_bytes());
+    Datum::text(std::str::from_utf8(padded).expect("a text with spaces is still UTF-8"))
 }
 
 /// Lets a `char(n)`, or each element of an array of them, keep its length where its type loses it.

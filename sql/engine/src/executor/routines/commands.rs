@@ -21,7 +21,7 @@ impl Executor<'_> {
             Statement::Role { name, action } => {
                 self.admit_change(action.command_name(), is_volatile, true)?;
                 let (changes, notices) = run_role_statement(self.state, name.as_deref(), action)?;
-                self.effects.borrow_mut().role_changes = Some(changes);
+                self.rare_effects().role_changes = Some(changes);
                 notices.into_iter().try_for_each(|notice| self.raise_notice("NOTICE", notice))?;
             }
             Statement::Lock { tables, mode, waits } => {
@@ -53,7 +53,7 @@ impl Executor<'_> {
         self.memory
             .borrow_mut()
             .add(128)
-            .map(|()| self.effects.borrow_mut().subscriptions.push((is_listen, channel.cloned())))
+            .map(|()| self.rare_effects().subscriptions.push((is_listen, channel.cloned())))
     }
 
     /// Changes the modes, and runs the checks that are no longer deferred.
@@ -72,7 +72,7 @@ impl Executor<'_> {
         let due = Vec::from_iter(
             earlier
                 .iter()
-                .chain(&self.effects.borrow().deferred_checks)
+                .chain(&self.effects.borrow().rare.deferred_checks)
                 .filter(|check| !are_deferred && check.is_due(&state))
                 .cloned(),
         );
@@ -81,8 +81,7 @@ impl Executor<'_> {
                 SqlError::unsupported("firing deferred triggers with SET CONSTRAINTS in a function").into()
             );
         }
-        self.run_checks(&due)
-            .map(|()| self.effects.borrow_mut().constraint_modes = Some(state.constraint_modes))
+        self.run_checks(&due).map(|()| self.rare_effects().constraint_modes = Some(state.constraint_modes))
     }
 
     /// Fails unless a function may run a command that changes or locks something. `is_shared` says whether others see that.
@@ -104,7 +103,7 @@ impl Executor<'_> {
                 "{command} in a function that an index or a schema change calls"
             )))
         } else {
-            let shortest = &mut self.effects.borrow_mut().lock_timeout;
+            let shortest = &mut self.rare_effects().lock_timeout;
             *shortest = shortest.iter().copied().chain(self.state.variables.lock_timeout()).min();
             Ok(())
         }

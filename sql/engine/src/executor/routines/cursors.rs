@@ -21,7 +21,7 @@ fn with_scroll_hint(error: SqlError) -> SqlError {
 
 impl Interpreter<'_, '_> {
     fn with_cursors<T>(&self, body: impl FnOnce(&mut KeptCursors) -> T) -> T {
-        let cursors = &mut self.executor.effects.borrow_mut().cursors;
+        let cursors = &mut self.executor.rare_effects().cursors;
         body(Arc::make_mut(cursors.get_or_insert_with(|| self.executor.state.cursors.clone())))
     }
 

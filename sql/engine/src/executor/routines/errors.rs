@@ -69,13 +69,13 @@ impl Interpreter<'_, '_> {
             executor.transaction.try_borrow_mut().ok().filter(|_| executor.allows_changes.get());
         BlockStart {
             transaction: transaction.map(|mut transaction| transaction.savepoint()),
-            deferred_checks: effects.deferred_checks.len(),
-            notifications: effects.notifications.len(),
-            subscriptions: effects.subscriptions.len(),
-            cursors: effects.cursors.as_ref().unwrap_or(&executor.state.cursors).opened,
-            constraint_modes: effects.constraint_modes.clone(),
-            schema: effects.schema.clone(),
-            role_changes: effects.role_changes.clone(),
+            deferred_checks: effects.rare.deferred_checks.len(),
+            notifications: effects.rare.notifications.len(),
+            subscriptions: effects.rare.subscriptions.len(),
+            cursors: effects.rare.cursors.as_ref().unwrap_or(&executor.state.cursors).opened,
+            constraint_modes: effects.rare.constraint_modes.clone(),
+            schema: effects.rare.schema.clone(),
+            role_changes: effects.rare.role_changes.clone(),
             settings: executor.state.deferred_settings.lock().clone(),
         }
     }
@@ -118,15 +118,16 @@ impl Interpreter<'_, '_> {
             .ok_or_else(|| SqlError::internal("a block has not begun"))?;
         start.transaction.into_iter().for_each(|savepoint| self.executor.transaction_mut().undo(savepoint));
         let mut effects = self.executor.effects.borrow_mut();
-        effects.deferred_checks.truncate(start.deferred_checks);
-        effects.notifications.truncate(start.notifications);
-        effects.subscriptions.truncate(start.subscriptions);
+        effects.rare.deferred_checks.truncate(start.deferred_checks);
+        effects.rare.notifications.truncate(start.notifications);
+        effects.rare.subscriptions.truncate(start.subscriptions);
         effects
+            .rare
             .cursors
             .iter_mut()
             .for_each(|cursors| KeptCursors::retain(cursors, |cursor| cursor.number < start.cursors));
-        effects.constraint_modes = start.constraint_modes;
-        (effects.schema, effects.role_changes) = (start.schema, start.role_changes);
+        effects.rare.constraint_modes = start.constraint_modes;
+        (effects.rare.schema, effects.rare.role_changes) = (start.schema, start.role_changes);
         *self.executor.state.deferred_settings.lock() = start.settings;
         self.frame.values[handler.code_variable] = error.code.to_string().into();
         self.frame.values[handler.code_variable + 1] = error.message.as_str().into();

@@ -76,7 +76,7 @@ impl Interpreter<'_, '_> {
 
     /// Assigns the outputs of a procedure. If the procedure is suspended, suspends its caller instead and returns a result.
     fn end_call(&mut self, outputs: Arc<[RecordField]>, values: Vec<Datum>) -> RunResult<Option<Datum>> {
-        let suspended = self.executor.effects.borrow_mut().suspended.take();
+        let suspended = self.executor.rare_effects().suspended.take();
         if let Some(suspended) = suspended {
             return self
                 .suspend(suspended.is_commit, Some(Callee { suspended, outputs }))
@@ -122,7 +122,7 @@ impl Interpreter<'_, '_> {
         let _memory = self.executor.services.memory.keep(bytes, depth)?;
         self.frame.block_starts.clear();
         let suspended = Suspended { frame: self.frame.clone(), is_commit, callee, depth, _memory };
-        self.executor.effects.borrow_mut().suspended = Some(Box::new(suspended));
+        self.executor.rare_effects().suspended = Some(Box::new(suspended));
         Ok(())
     }
 }

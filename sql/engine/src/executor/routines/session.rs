@@ -19,12 +19,12 @@ impl Interpreter<'_, '_> {
     pub(super) fn refresh_state(&mut self) -> SqlResult<()> {
         let (caller, effects, current) = (self.executor.state, self.executor.effects.borrow(), self.state());
         let (schema, role_changes) = (
-            effects.schema.as_ref().unwrap_or(&caller.schema),
-            effects.role_changes.as_ref().unwrap_or(&caller.role_changes),
+            effects.rare.schema.as_ref().unwrap_or(&caller.schema),
+            effects.rare.role_changes.as_ref().unwrap_or(&caller.role_changes),
         );
         let (settings, modes) = (
             caller.deferred_settings.lock().clone(),
-            effects.constraint_modes.as_ref().unwrap_or(&caller.constraint_modes),
+            effects.rare.constraint_modes.as_ref().unwrap_or(&caller.constraint_modes),
         );
         let has_settings = match &self.changed_state {
             Some((_, applied)) => *applied == settings,

@@ -212,7 +212,7 @@ impl Executor<'_> {
                     || matches!(other, Statement::Call(_) | Statement::Do(_) | Statement::Notify { .. }) =>
             {
                 let plan = self.nested_plan(nested)?;
-                self.effects.borrow_mut().read_tables.extend(plan.layout.read_tables());
+                self.rare_effects().read_tables.extend(plan.layout.read_tables());
                 if let Some(command) = plan.writing_command(|_| false) {
                     self.admit_change(
                         command,
