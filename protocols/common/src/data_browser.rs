@@ -12,7 +12,10 @@ pub use self::{
     name_list::NameList,
     page::{DataCell, DataPage, DataRow},
 };
-use crate::http_server::{BoxFuture, HttpClient, HttpRequest, HttpResponse};
+use crate::{
+    BoxFuture,
+    http_server::{HttpClient, HttpRequest, HttpResponse},
+};
 
 /// The pending result of a [`DataRequest`].
 pub type DataFuture<T> = BoxFuture<Result<T, Error>>;

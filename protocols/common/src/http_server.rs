@@ -57,7 +57,7 @@ use hyper::{
 use runtime::sync::ConnectionMutex;
 
 use crate::{
-    ConnectionLimits, Shutdown,
+    BoxFuture, ConnectionLimits, Shutdown,
     connection::{DisconnectReason, Encryption, login_failure},
     connection_quota::{LoginDeadline, LoginFailure},
     deadline::{Deadline, after, expiry},
@@ -102,9 +102,6 @@ const STREAM_WINDOWS: u32 = 3;
 const WINDOW_PER_UNREAD_BYTE: usize = 64;
 /// Maximum number of bytes that hyper buffers in each direction of a connection with HTTP/1.1.
 const HTTP1_BUFFER_BYTES: usize = 64 << 10;
-
-/// A future on the heap.
-pub type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 /// A request of HTTP.
 pub type HttpRequest = http::Request<RequestBody>;

@@ -35,6 +35,7 @@
 #![warn(missing_docs)]
 
 mod authenticator;
+mod box_future;
 mod connection;
 mod connection_quota;
 mod connection_work;
@@ -73,6 +74,7 @@ mod xml_api;
 
 pub use crate::tls_policy::{TlsPolicy, TlsUpgrade};
 pub use authenticator::{Authenticator, ClientOrigin, LoginRefused, SignatureRefused};
+pub use box_future::BoxFuture;
 pub use connection_quota::ConnectionQuota;
 pub use counters::escape_label;
 pub use data_browser::{DataBrowser, DataCell, DataFuture, DataPage, DataRequest, DataRow, NameList};
@@ -81,8 +83,8 @@ pub use distinguished_name::{
 };
 pub use handler::{CloseReason, ConnectionContext, ConnectionHandler};
 pub use http_server::{
-    BodyError, BoxFuture, Downloads, HttpClient, HttpCredentials, HttpRequest, HttpResponse, HttpService,
-    RequestBody, ResponseBody, ResponseHead, UploadBatch, UploadBody, UploadFault, Uploads, accept_websocket,
+    BodyError, Downloads, HttpClient, HttpCredentials, HttpRequest, HttpResponse, HttpService, RequestBody,
+    ResponseBody, ResponseHead, UploadBatch, UploadBody, UploadFault, Uploads, accept_websocket,
     is_from_other_website, is_websocket_handshake, request_host, subdomain, transfer_memory,
 };
 pub use limits::{ConnectionLimits, DOWNLOAD_TIMEOUT_MS};

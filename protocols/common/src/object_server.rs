@@ -7,9 +7,10 @@ use core_types::{Error, MemoryShares};
 use runtime::{compute::ComputeQueue, net::Listener};
 
 use crate::{
+    BoxFuture,
     authenticator::{Authenticator, LoginRefused},
     data_browser::DataBrowser,
-    http_server::{BoxFuture, Downloads, HttpClient, HttpService, Uploads},
+    http_server::{Downloads, HttpClient, HttpService, Uploads},
     limits::{ConnectionLimits, DOWNLOAD_TIMEOUT_MS},
     protocol::{ProtocolHost, ProtocolServer, ProtocolSettings, ProtocolSetup},
     serve::{ListenerSetup, serve_http},

@@ -8,12 +8,13 @@ use runtime::panics::ClientScope;
 use tokio::sync::Semaphore;
 
 use crate::{
-    ConnectionContext, ConnectionHandler, ConnectionLimits, Outbox, Shutdown, TlsPolicy, TlsUpgrade,
+    BoxFuture, ConnectionContext, ConnectionHandler, ConnectionLimits, Outbox, Shutdown, TlsPolicy,
+    TlsUpgrade,
     connection::{ConnectionDriver, DisconnectReason, Encryption},
     connection_quota::{ConnectionPermit, LoginDeadline, PendingLogin},
     connection_work::{ConnectionWork, ReadyConnections},
     counters::ConnectionMetrics,
-    http_server::{BoxFuture, HttpService, run_http_connection},
+    http_server::{HttpService, run_http_connection},
     listener_context::ListenerContext,
     outbox::DirectWriter,
     revocation::ConnectionUsers,
