@@ -301,6 +301,11 @@ impl Host {
         self.server(|server| server.is_ready) == Some(true)
     }
 
+    /// Returns true if the server has confirmed its clock, or has corrected it by the clocks of the others.
+    pub(crate) fn knows_time(&self) -> bool {
+        self.lock().clock.confirmed().is_some()
+    }
+
     /// Returns the server's node.
     pub(crate) fn fabric(&self) -> Option<Arc<Node>> {
         self.server(|server| server.fabric.upgrade())?

@@ -332,6 +332,10 @@ impl ServerSimulation {
 
     /// Says why no server may be lost yet. With regions, asks for `holdfast status` at a random server.
     async fn obstacle_to_loss(&self) -> Option<String> {
+        // Two servers whose clocks disagree can learn the time only from the third (`docs/fault-model.md`).
+        if self.plan.faults.contains(&ServerFault::WrongClock) && !self.hosts.iter().all(Host::knows_time) {
+            return Some("a server does not know the time".to_owned());
+        }
         if self.plan.regions.is_empty() {
             return (!self.has_all_members().await)
                 .then(|| "not all servers are members of all groups".to_owned());
@@ -354,15 +358,16 @@ impl ServerSimulation {
         for host in &self.hosts {
             let Some(node) = host.fabric() else { return false };
             let Ok(status) = node.status().await else { return false };
-            let ranges = node.store().catalog.cluster().ranges.clone();
-            let is_settled = |range: &api::ReplicaSet| range.replicas.len() == 3 && !range.is_moving();
+            // A volume that was created while the cluster had two servers begins with one replica.
+            let cluster = node.store().catalog.cluster();
+            let is_settled = |set: &api::ReplicaSet| set.replicas.len() == 3 && !set.is_moving();
             let has_voters = |it: &node::ReplicaStatus| {
                 it.members.voters.len() == 3
                     && it.members.voters.is_subset(&running)
                     && it.outgoing_voters.is_empty()
             };
             if !(Self::lists_all_members(&status, &running)
-                && ranges.iter().all(is_settled)
+                && cluster.ranges.iter().chain(cluster.volumes.iter()).all(is_settled)
                 && status.ranges.iter().all(has_voters))
             {
                 return false;
