@@ -1,5 +1,7 @@
 //! Encodes the messages of the server. Each function appends one message.
 
+use std::{fmt::Display, io::Write};
+
 use bytes::BufMut;
 use sql::{Notification, ResultColumn, TransactionStatus};
 use sql_types::{SqlError, SqlType};
@@ -91,8 +93,8 @@ pub(crate) fn ready_for_query(out: &mut Vec<u8>, status: TransactionStatus) {
     put_message(out, b'Z', |out| out.push(letter));
 }
 
-pub(crate) fn command_complete(out: &mut Vec<u8>, tag: &str) {
-    put_message(out, b'C', |out| put_string(out, tag));
+pub(crate) fn command_complete(out: &mut Vec<u8>, tag: impl Display) {
+    put_message(out, b'C', |out| write!(out, "{tag}\0").expect("a vector takes all bytes"));
 }
 
 pub(crate) fn parameter_description(out: &mut Vec<u8>, types: &[SqlType]) {

@@ -96,7 +96,7 @@ async fn run_all(session: &mut SqlSession, text: &str, limit: usize) -> SqlResul
                 page.replace_table(table);
                 match has_more {
                     true => page.report_missing_rows(),
-                    false => page.add_message(&rows.tag(page.rows.len() as u64)),
+                    false => page.add_message(&rows.tag(page.rows.len() as u64).to_string()),
                 }
             }
             StatementOutcome::CopyIn(_) | StatementOutcome::CopyOut(..) => {
@@ -120,7 +120,7 @@ async fn read_rows(
     rows: &mut ResultRows,
     limit: usize,
 ) -> SqlResult<(DataPage, bool)> {
-    let (supervisor, columns) = (session.supervisor(), rows.columns().clone());
+    let (supervisor, columns) = (session.supervisor().clone(), rows.columns().clone());
     let mut page = DataPage::new(limit, columns.iter().map(|column| (&column.name, column.sql_type)));
     while supervisor.load_rows(rows).await? {
         if page.is_full() {

@@ -44,7 +44,7 @@ impl Client<'_> {
 
     /// Moves to a statement thread if decoding `bytes` is long work. Otherwise lets other clients run now and then.
     pub(crate) async fn choose_thread(&mut self, bytes: usize) -> SqlResult<()> {
-        let supervisor = self.session.borrow_supervisor();
+        let supervisor = self.session.supervisor();
         supervisor.share_worker().await;
         if bytes >= LONG_INPUT_BYTES { supervisor.leave_worker().await } else { Ok(()) }
     }
@@ -74,7 +74,7 @@ impl Client<'_> {
         max_rows: u64,
         put_row: impl Fn(&mut Vec<u8>, &RowEncoder<'_>, &[Datum], u64) -> SqlResult<()> + Sync,
     ) -> SqlResult<u64> {
-        let (supervisor, has_committed) = (self.session.supervisor(), rows.has_committed());
+        let (supervisor, has_committed) = (self.session.supervisor().clone(), rows.has_committed());
         let supervisor = if has_committed { supervisor.after_commit() } else { supervisor };
         let (columns, mut count, mut is_large) = (rows.columns().clone(), 0, false);
         let explain = |error| if has_committed { lost_result(&error) } else { error };

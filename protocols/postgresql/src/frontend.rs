@@ -6,6 +6,7 @@
 //! ```
 //! A length counts its own four bytes.
 
+use smallvec::{SmallVec, smallvec};
 use sql_types::{MAX_VALUE_BYTES, SqlState};
 
 use crate::{failure::Failure, wire::Reader};
@@ -201,48 +202,28 @@ impl<'a> BoundValues<'a> {
     }
 }
 
-/// Number of the flags of [`Formats`] that need no allocation.
-const INLINE_FLAGS: usize = u64::BITS as usize;
-
 /// Says which values are binary. No flag means that none is, and a single flag applies to all values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Formats {
-    count: usize,
-    /// The first flags, from the lowest bit on.
-    first: u64,
-    later: Vec<bool>,
-}
+pub(crate) struct Formats(SmallVec<[bool; 16]>);
 
 impl Formats {
     fn read(reader: &mut Reader<'_>) -> Result<Formats, Failure> {
-        let mut formats = Formats::default();
-        for _ in 0..reader.u16()? {
-            let code = reader.u16()?;
-            if code > 1 {
-                let message = format!("unsupported format code: {code}");
-                return Err(Failure::new(SqlState::INVALID_PARAMETER_VALUE, message));
-            }
-            formats.push(code == 1);
-        }
-        Ok(formats)
-    }
-
-    fn push(&mut self, is_binary: bool) {
-        if self.count < INLINE_FLAGS {
-            self.first |= u64::from(is_binary) << self.count;
-        } else {
-            self.later.push(is_binary);
-        }
-        self.count += 1;
+        let is_binary = |code| match code {
+            0 | 1 => Ok(code == 1),
+            _ => Err(Failure::new(
+                SqlState::INVALID_PARAMETER_VALUE,
+                format!("unsupported format code: {code}"),
+            )),
+        };
+        (0..reader.u16()?).map(|_| is_binary(reader.u16()?)).collect::<Result<_, _>>().map(Formats)
     }
 
     pub(crate) fn is_binary(&self, index: usize) -> bool {
-        let index = if index < self.count { index } else { 0 };
-        if index < INLINE_FLAGS { self.first & (1 << index) != 0 } else { self.later[index - INLINE_FLAGS] }
+        self.0.get(index).or(self.0.first()).is_some_and(|is_binary| *is_binary)
     }
 
     pub(crate) fn count(&self) -> usize {
-        self.count
+        self.0.len()
     }
 
     pub(crate) fn fits(&self, values: usize) -> bool {
@@ -297,8 +278,7 @@ fn read_bind<'a>(reader: &mut Reader<'a>) -> Result<Bind<'a>, Failure> {
 
 fn read_call<'a>(reader: &mut Reader<'a>) -> Result<Bind<'a>, Failure> {
     let (parameter_formats, parameters) = (Formats::read(reader)?, BoundValues::read(reader)?);
-    let mut result_formats = Formats::default();
-    result_formats.push(reader.u16()? == 1);
+    let result_formats = Formats(smallvec![reader.u16()? == 1]);
     check_formats(Bind { portal: "", statement: "", parameter_formats, parameters, result_formats })
 }
 

@@ -56,9 +56,7 @@ impl Portals {
 
     pub(crate) fn clear(&mut self) {
         self.unnamed = None;
-        if !self.named.is_empty() {
-            self.named.clear();
-        }
+        self.named.clear();
     }
 
     /// Fails unless a new portal may have this name.

@@ -340,7 +340,7 @@ impl<'a> Executor<'a> {
     pub(crate) fn compute_parameters(&mut self, plan: &Plan, values: &'a mut Vec<Datum>) -> RunResult<()> {
         let Purpose::Execute(arguments) = &self.attempts.purpose else { return Ok(()) };
         *values = self.with_changes(true, || self.evaluate_arguments(arguments, &plan.parameter_types))?;
-        if self.effects.borrow().rare.schema.is_some() {
+        if self.effects.borrow().changed_schema().is_some() {
             return Err(SqlError::unsupported("a schema change in an argument of EXECUTE").into());
         }
         self.parameters = values;
@@ -395,7 +395,7 @@ impl<'a> Executor<'a> {
     /// Runs the changes inside `WITH`, the statement's own action, and then what all these cause. Returns the number of changed rows.
     fn run_actions<'p>(&self, plan: &'p Plan, mut frame: Frame<'p>, sink: RowSink<'_>) -> RunResult<u64> {
         let mut queue = ReferenceQueue::default();
-        let earlier_checks = self.effects.borrow().rare.get().map_or(0, |rare| rare.deferred_checks.len());
+        let earlier_checks = self.effects.borrow().deferred_checks().len();
         self.begin_action(&plan.action, &plan.layout)?;
         for (position, subplan) in plan.layout.subplans.iter().enumerate() {
             let Some(action) = &subplan.change else { continue };

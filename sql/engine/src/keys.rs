@@ -89,15 +89,26 @@ pub(crate) fn definition_key(database: u32, oid: u32) -> Vec<u8> {
     [&[SCHEMA][..], &database.to_be_bytes(), &oid.to_be_bytes()].concat()
 }
 
+/// Says what a new storage holds.
+#[derive(Clone, Copy)]
+pub(crate) enum StorageKind {
+    /// The rows of a table, or the number of a sequence.
+    Rows,
+    Index,
+}
+
 /// Makes the number of a new storage from a random one. The indexes of a table get higher numbers than its rows.
 ///
 /// New rows often have the highest keys of their table. They then share a range with the indexes, unless these are split
 /// too, and commit in one phase. Readers must not rely on this order, because storages of 0.2.0 have any order.
-pub(crate) fn storage_number(random: u64, is_index: bool) -> u64 {
+pub(crate) fn storage_number(random: u64, kind: StorageKind) -> u64 {
     const INDEX_BIT: u64 = 1 << 63;
 
-    // The highest number belongs to the keys of references.
-    if is_index { (random | INDEX_BIT).min(u64::MAX - 1) } else { random & !INDEX_BIT }
+    match kind {
+        StorageKind::Rows => random & !INDEX_BIT,
+        // The highest number belongs to the keys of references.
+        StorageKind::Index => (random | INDEX_BIT).min(u64::MAX - 1),
+    }
 }
 
 pub(crate) fn storage_prefix(storage: StorageId) -> Vec<u8> {

@@ -2,6 +2,7 @@
 
 use std::{
     collections::VecDeque,
+    fmt,
     sync::{Arc, OnceLock},
 };
 
@@ -61,33 +62,18 @@ pub struct Notice {
 pub enum CommandTag {
     /// The name is followed by the number of rows that were sent.
     Counted(&'static str),
-    /// The text is complete.
+    /// The text does not depend on the rows that were sent, such as `UPDATE 3` or `CALL`.
     Fixed(String),
 }
 
 impl CommandTag {
     /// Returns the text that ends a result, such as `SELECT 3`.
-    pub fn text(&self, rows_sent: u64) -> String {
-        match self {
-            CommandTag::Counted(name) => counted_tag(name, rows_sent),
-            CommandTag::Fixed(text) => text.clone(),
-        }
+    pub fn text(&self, rows_sent: u64) -> impl fmt::Display {
+        fmt::from_fn(move |out| match self {
+            CommandTag::Counted(name) => write!(out, "{name} {rows_sent}"),
+            CommandTag::Fixed(text) => out.write_str(text),
+        })
     }
-}
-
-/// Returns the name of a command, followed by a number of rows.
-pub(crate) fn counted_tag(name: &str, rows: u64) -> String {
-    let mut tag = String::with_capacity(name.len() + 8);
-    tag.push_str(name);
-    tag.push(' ');
-    tag.extend(digits(rows).map(char::from));
-    tag
-}
-
-/// Lists the decimal digits of a number. Each statement needs them, and `format!` runs much more code.
-fn digits(number: u64) -> impl Iterator<Item = u8> {
-    let places = (0..=number.checked_ilog10().unwrap_or(0)).rev();
-    places.map(move |place| b'0' + (number / 10_u64.pow(place) % 10) as u8)
 }
 
 /// The rows of a result that are not loaded yet.
@@ -168,20 +154,8 @@ impl ResultRows {
     }
 
     /// Returns the text that ends the result, such as `SELECT 3`.
-    pub fn tag(&self, rows_sent: u64) -> String {
+    pub fn tag(&self, rows_sent: u64) -> impl fmt::Display {
         self.tag.text(rows_sent)
-    }
-
-    /// Appends the [tag](ResultRows::tag) to `out`.
-    pub fn write_tag(&self, rows_sent: u64, out: &mut Vec<u8>) {
-        match &self.tag {
-            CommandTag::Counted(name) => {
-                out.extend_from_slice(name.as_bytes());
-                out.push(b' ');
-                out.extend(digits(rows_sent));
-            }
-            CommandTag::Fixed(text) => out.extend_from_slice(text.as_bytes()),
-        }
     }
 
     /// Drops the remaining rows, and returns the name of the command.
@@ -196,17 +170,5 @@ impl ResultRows {
         let (columns, memory, tag) =
             (self.columns.clone(), self.memory.clone(), CommandTag::Counted("FETCH"));
         ResultRows { columns, rows, later, tag, has_committed: false, memory, cursor_failure: None }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_tag_has_all_digits_of_its_count() {
-        for rows in [0, 9, 10, 101, 1_000_000, u64::MAX] {
-            assert_eq!(counted_tag("INSERT 0", rows), format!("INSERT 0 {rows}"));
-        }
     }
 }

@@ -485,12 +485,7 @@ impl SqlSession {
     }
 
     /// Returns the supervisor of the current statement or message.
-    pub fn supervisor(&self) -> Supervisor {
-        self.supervisor.clone()
-    }
-
-    /// Works like [`SqlSession::supervisor`] without a clone, for callers that do not change the session meanwhile.
-    pub fn borrow_supervisor(&self) -> &Supervisor {
+    pub fn supervisor(&self) -> &Supervisor {
         &self.supervisor
     }
 

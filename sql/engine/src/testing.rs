@@ -91,7 +91,7 @@ impl TestEngine {
 
 /// Loads all rows of a result at once. Their memory is not counted.
 async fn load_all(session: &SqlSession, rows: &mut ResultRows) -> SqlResult<()> {
-    let (supervisor, mut all) = (session.supervisor(), VecDeque::new());
+    let (supervisor, mut all) = (session.supervisor().clone(), VecDeque::new());
     while supervisor.load_rows(rows).await? {
         all.append(&mut rows.rows);
     }

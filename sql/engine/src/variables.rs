@@ -321,9 +321,6 @@ impl Variables {
 
     /// Returns the values for `ParameterStatus` messages: those that differ from `earlier`, or all without `earlier`.
     pub(crate) fn reported_changes(&self, earlier: Option<&Variables>) -> Vec<(&'static str, String)> {
-        if earlier.is_some_and(|earlier| earlier.shares_values_with(self)) {
-            return Vec::new();
-        }
         let has_changed = |name: &&str| {
             earlier.is_none_or(|earlier| earlier.current.texts.get(*name) != self.current.texts.get(*name))
         };

@@ -20,7 +20,7 @@ use crate::parser::Parser;
 pub use crate::{
     lexer::MAX_TOKENS,
     parser::MAX_DEPTH,
-    shape::{LiteralPlace, TextShape},
+    shape::{LiteralPlace, TextShape, number_type},
     stream_query::take_stream_query,
 };
 

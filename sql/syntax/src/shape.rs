@@ -5,7 +5,7 @@
 
 use std::{borrow::Cow, ops::Range};
 
-use sql_types::SqlType;
+use sql_types::{BaseType, SqlType};
 
 use crate::{
     ast::{
@@ -56,9 +56,9 @@ impl TextShape {
         let (mut at, mut copied) = (0_usize, 0_usize);
         while let Some(&byte) = bytes.get(at) {
             let first = at + usize::from(byte == b'-');
-            let (end, (sql_type, mark)) = match byte {
+            let (end, sql_type) = match byte {
                 b'$' => return None,
-                b'\'' => (string_end(bytes, at)?, (SqlType::UNKNOWN, 0xff)),
+                b'\'' => (string_end(bytes, at)?, SqlType::UNKNOWN),
                 _ if bytes.get(first).is_some_and(u8::is_ascii_digit) => {
                     let end = number_end(bytes, first);
                     (end, number_type(&text[at..end]))
@@ -76,7 +76,7 @@ impl TextShape {
             // The minus stays in the key, because it may also be an operator.
             shape.key.reserve(bytes.len() - copied);
             shape.key.extend_from_slice(&bytes[copied..first]);
-            shape.key.push(mark);
+            shape.key.push(key_byte(sql_type));
             shape.literals.push(LiteralPlace { sql_type, bytes: at..end });
             (at, copied) = (end, end);
         }
@@ -150,12 +150,22 @@ fn number_end(bytes: &[u8], at: usize) -> usize {
     }
 }
 
-/// Returns the type of a number, and the byte that stands for that type in a key.
-fn number_type(digits: &str) -> (SqlType, u8) {
+/// Returns the type of a number in a statement: the narrowest one that holds it.
+pub fn number_type(digits: &str) -> SqlType {
     match digits.parse::<i64>() {
-        Ok(number) if i32::try_from(number).is_ok() => (SqlType::INT4, 0xfc),
-        Ok(_) => (SqlType::INT8, 0xfd),
-        Err(_) => (SqlType::NUMERIC, 0xfe),
+        Ok(number) if i32::try_from(number).is_ok() => SqlType::INT4,
+        Ok(_) => SqlType::INT8,
+        Err(_) => SqlType::NUMERIC,
+    }
+}
+
+/// Returns the byte that stands for a literal of this type in the key of a shape.
+fn key_byte(sql_type: SqlType) -> u8 {
+    match sql_type.base {
+        BaseType::Int4 => 0xfc,
+        BaseType::Int8 => 0xfd,
+        BaseType::Numeric => 0xfe,
+        _ => 0xff,
     }
 }
 
@@ -248,5 +258,34 @@ fn add_value<'a>(value: &'a mut Expr, found: &mut Vec<&'a mut Expr>) {
             add_value(right, found);
         }
         _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_short_text_is_its_key_with_its_literals_put_back() {
+        let pieces = ["'", "-", "1", "9999999999", ".", "e", "é", " ", "$", "\0"];
+        for length in 1..=5 {
+            for number in 0..pieces.len().pow(length) {
+                let piece = |place| pieces[number / pieces.len().pow(place) % pieces.len()];
+                let text = String::from_iter((0..length).map(piece));
+                let Some(shape) = TextShape::of(&text) else { continue };
+
+                let mut parts = shape.key.split(|byte| *byte >= key_byte(SqlType::INT4));
+                let mut restored = parts.next().expect("a key has a first part").to_vec();
+                for place in &shape.literals {
+                    let value = place.value(&text);
+                    let quoted = format!("'{}'", value.replace('\'', "''"));
+                    restored.extend(
+                        if place.is_string() { &quoted } else { value.trim_start_matches('-') }.bytes(),
+                    );
+                    restored.extend(parts.next().expect("each literal has its byte in the key"));
+                }
+                assert_eq!((&restored[..], parts.next()), (text.as_bytes(), None), "{text:?}");
+            }
+        }
     }
 }

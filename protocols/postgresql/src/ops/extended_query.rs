@@ -86,7 +86,7 @@ pub(super) async fn bind(client: &mut Client<'_>, bind: Bind<'_>) -> Result<(), 
         }
         Ok::<_, Failure>(parameters)
     };
-    let state = PortalState::Bound(client.session.borrow_supervisor().run(parse_all).await?);
+    let state = PortalState::Bound(client.session.supervisor().run(parse_all).await?);
     let number = client.session.next_cursor_number();
     let mut portal = Portal { number, prepared, result_formats, state, reservation };
     // Other statements may run before the first Execute of a named portal. Its query must not see their changes.
@@ -161,7 +161,7 @@ pub(super) async fn skip_rows(client: &mut Client<'_>, name: &str, count: Option
         portal.state = PortalState::Suspended(rows);
     }
     client.portals.insert(name, portal);
-    backend::command_complete(&mut client.output.buffer, &format!("MOVE {skipped}"));
+    backend::command_complete(&mut client.output.buffer, format_args!("MOVE {skipped}"));
     Ok(true)
 }
 
@@ -192,7 +192,7 @@ async fn take_outcome(
         }
         PortalState::Suspended(rows) => Ok(StatementOutcome::Rows(rows)),
         PortalState::Exhausted(tag) => {
-            let outcome = StatementOutcome::Done { tag: tag.text(0) };
+            let outcome = StatementOutcome::Done { tag: tag.text(0).to_string() };
             portal.state = PortalState::Exhausted(tag);
             Ok(outcome)
         }

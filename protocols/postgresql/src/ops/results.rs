@@ -60,9 +60,6 @@ pub(super) async fn send_rows(
         backend::signal(&mut client.output.buffer, Signal::PortalSuspended);
         return Ok(false);
     }
-    put_message(&mut client.output.buffer, b'C', |out| {
-        rows.write_tag(count, out);
-        out.push(0);
-    });
+    backend::command_complete(&mut client.output.buffer, rows.tag(count));
     Ok(true)
 }

@@ -412,7 +412,7 @@ async fn encode_rows(
     destination: &mut Destination,
 ) -> Outcome<()> {
     let (supervisor, columns, environment) =
-        (session.supervisor(), rows.columns().clone(), session.environment());
+        (session.supervisor().clone(), rows.columns().clone(), session.environment());
     let encode = |row: &[Datum]| -> SqlResult<Vec<_>> {
         let mut bytes = 0;
         let values = row.iter().zip(columns.iter()).map(|(value, column)| {

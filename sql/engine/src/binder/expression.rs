@@ -280,11 +280,8 @@ impl Binder<'_> {
 
 /// Returns the value of a number in a statement, with the narrowest type that holds it.
 pub(crate) fn number_literal(text: &str, state: &SessionState) -> SqlResult<(Datum, SqlType)> {
-    Ok(match text.parse::<i64>() {
-        Ok(number) if i32::try_from(number).is_ok() => (Datum::Int(number), SqlType::INT4),
-        Ok(number) => (Datum::Int(number), SqlType::INT8),
-        Err(_) => (parse_text(SqlType::NUMERIC, text, state)?, SqlType::NUMERIC),
-    })
+    let value = text.parse().map(Datum::Int).or_else(|_| parse_text(SqlType::NUMERIC, text, state))?;
+    Ok((value, sql_syntax::number_type(text)))
 }
 
 /// Returns the name that PostgreSQL gives to a result column without an alias.

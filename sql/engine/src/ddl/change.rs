@@ -14,7 +14,7 @@ use crate::{
     access::{Access, Privilege},
     executor::Executor,
     interruption::RunResult,
-    keys::{Claim, claim_key},
+    keys::{Claim, StorageKind, claim_key},
     privileges::Protected,
     schema::{
         Column, DatabaseSchema, GOOGLESQL_INFORMATION_SCHEMA, INFORMATION_SCHEMA, Index, Namespace,
@@ -120,13 +120,13 @@ impl<'a, 'e> Change<'a, 'e> {
     }
 
     pub(super) fn new_storage(&mut self, owner: u32) -> StorageId {
-        let storage = self.executor.create_storage(owner, false);
+        let storage = self.executor.create_storage(owner, StorageKind::Rows);
         self.created_storages.push(storage);
         storage
     }
 
     pub(super) fn new_index_storage(&mut self, table: u32) -> StorageId {
-        let storage = self.executor.create_storage(table, true);
+        let storage = self.executor.create_storage(table, StorageKind::Index);
         self.created_storages.push(storage);
         storage
     }

@@ -1,4 +1,7 @@
 //! Holds what all runs of a statement share: its input, its purpose, and what earlier runs leave for later ones.
+//!
+//! A *run* executes a statement once, on one snapshot. The session undoes a run and begins another one if, for example,
+//! a row has changed while the statement was waiting for its lock (ADR 38).
 
 use std::{
     cell::{Cell, RefCell},
@@ -36,7 +39,7 @@ pub(crate) struct Attempts {
 /// Says for which command a statement runs, and holds the further input of that command.
 #[derive(Default)]
 pub(crate) enum Purpose {
-    /// The client has sent the statement itself.
+    /// An ordinary execution, whose rows go to the client.
     #[default]
     Plain,
     /// `EXECUTE` with arguments that have calls. Each run computes its parameters from them.
@@ -116,7 +119,7 @@ pub(super) struct Remembered {
     /// The revision at which the statement reads `etcd.kv`.
     pub(super) etcd_revision: Cell<Option<i64>>,
 
-    /// Time for which the runs have slept. A later run does not sleep for it again.
+    /// Time that all runs have spent in `pg_sleep`. A later run skips its sleeps until they exceed this time.
     pub(super) slept: Cell<Duration>,
     /// The value of `slept` when a function last got a new snapshot after a sleep.
     pub(super) slept_before_snapshot: Cell<Duration>,
@@ -150,7 +153,8 @@ impl Attempts {
             since_snapshot.needs_barrier.set(true);
         }
 
-        let remembered: &Remembered = &self.remembered;
+        // A granted lock, which is the usual outcome, must not allocate the rare state.
+        let remembered = &self.remembered;
         match wait {
             Wait::Sleep(time) => remembered.slept.set(remembered.slept.get() + time),
             Wait::Commits => remembered.has_commit_barrier.set(true),
@@ -194,7 +198,8 @@ impl Attempts {
         self.remembered.drawn.get_mut().redraw();
     }
 
-    /// Prepares the runs in a new transaction. They read the keys of etcd as they are then, and create other storage.
+    /// Forgets what holds only in the failed transaction, before the statement is repeated in a new one: the revision of
+    /// etcd, the numbers of new storages, and the numbers from sequences that others have used since.
     pub(crate) fn begin_again(&mut self) {
         let Some(remembered) = self.remembered.get_mut() else { return };
         remembered.has_etcd_barrier.set(false);

@@ -92,10 +92,10 @@ impl Executor<'_> {
 
     /// Fails if one of these tables has a placeholder.
     pub(super) fn check_no_placeholders(&self, tables: &BTreeSet<u32>) -> SqlResult<()> {
-        let Some(oid) = tables.iter().find(|oid| self.writer().rare.pending_rows.contains_key(oid)) else {
+        let Some(oid) = self.writer().pending_tables().find(|oid| tables.contains(oid)) else {
             return Ok(());
         };
-        let name = &self.state.schema.table(*oid)?.name;
+        let name = &self.state.schema.table(oid)?.name;
         Err(refusal(format!(
             "the commit timestamps of table \"{name}\" cannot be read after the transaction has written its own"
         )))

@@ -85,7 +85,7 @@ impl Executor<'_> {
     /// Any later change that violates the key gets a check of its own. So only the locks come earlier.
     pub(super) fn tries_checks_early(&self) -> bool {
         let earlier = self.attempts.earlier_checks.upgrade().map_or(0, |checks| checks.len());
-        earlier + self.effects.borrow().rare.deferred_checks.len() >= MANY_CHECKS
+        earlier + self.effects.borrow().deferred_checks().len() >= MANY_CHECKS
     }
 
     /// Defers the check of a foreign key of `child`. `row` belongs to the parent if that was removed.
@@ -181,7 +181,7 @@ impl Executor<'_> {
             _ => check.table == table.oid,
         };
         let earlier = self.attempts.earlier_checks.upgrade().unwrap_or_default();
-        earlier.iter().chain(&self.effects.borrow().rare.deferred_checks).any(is_of_table)
+        earlier.iter().chain(self.effects.borrow().deferred_checks()).any(is_of_table)
     }
 
     /// Refuses `command` where PostgreSQL certainly has deferred checks for a table. Elsewhere, they still run at the commit.

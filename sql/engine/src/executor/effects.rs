@@ -122,6 +122,15 @@ impl Effects {
         !self.locks.is_empty() || self.rare.get().is_some_and(RareEffects::tries_locks)
     }
 
+    /// Returns the schema that the run leaves, if it has changed it.
+    pub(super) fn changed_schema(&self) -> Option<&Arc<DatabaseSchema>> {
+        self.rare.get()?.schema.as_ref()
+    }
+
+    pub(super) fn deferred_checks(&self) -> &[DeferredCheck] {
+        self.rare.get().map_or(&[], |rare| &rare.deferred_checks)
+    }
+
     pub(crate) fn lock_timeout(&self) -> Option<Duration> {
         self.rare.get()?.lock_timeout
     }

@@ -37,13 +37,13 @@ use crate::{
 impl Executor<'_> {
     /// Returns the schema with the changes that the functions of this statement have made.
     fn current_schema(&self) -> Arc<crate::schema::DatabaseSchema> {
-        self.effects.borrow().rare.schema.as_ref().unwrap_or(&self.state.schema).clone()
+        self.effects.borrow().changed_schema().unwrap_or(&self.state.schema).clone()
     }
 
     /// Returns a function as it is now. An earlier call within the same statement may have replaced it.
     pub(super) fn find_function(&self, oid: u32) -> SqlResult<Arc<Function>> {
         let effects = self.effects.borrow();
-        let found = effects.rare.schema.as_ref().unwrap_or(&self.state.schema).functions.get(&oid).cloned();
+        let found = effects.changed_schema().unwrap_or(&self.state.schema).functions.get(&oid).cloned();
         found.ok_or_else(|| {
             SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("function with OID {oid} does not exist"))
         })

@@ -17,7 +17,7 @@ use crate::{
     etcd_table::is_etcd_key,
     index_entries::{IndexEntry, index_prefix, split_value, unique_key},
     interruption::RunResult,
-    keys::{storage_number, storage_prefix, summary_key},
+    keys::{StorageKind, storage_number, storage_prefix, summary_key},
     plan::Scalar,
     rows::{StoredRow, encode},
     schema::{Index, StorageId, Table, is_temporary},
@@ -40,13 +40,13 @@ impl RowIds {
 }
 
 impl Executor<'_> {
-    pub(crate) fn create_storage(&self, owner: u32, is_index: bool) -> StorageId {
+    pub(crate) fn create_storage(&self, owner: u32, kind: StorageKind) -> StorageId {
         let (mut numbers, mut effects) =
             (self.attempts.remembered.storage_numbers.borrow_mut(), self.rare_effects());
         if effects.used_storage_numbers == numbers.len() {
             numbers.push(self.state.entropy.id());
         }
-        let number = storage_number(numbers[effects.used_storage_numbers], is_index);
+        let number = storage_number(numbers[effects.used_storage_numbers], kind);
         effects.used_storage_numbers += 1;
         let storage = StorageId { database: self.state.schema.database.oid, owner, number };
         self.transaction_mut().create_prefix(storage_prefix(storage));

@@ -11,7 +11,7 @@ use std::sync::{
 
 use runtime::sync::ConnectionMutex;
 use sql_syntax::{LiteralPlace, TextShape, ast::Statement};
-use sql_types::{Datum, SqlError, SqlResult, SqlType, TypeTree, cast};
+use sql_types::{Datum, SqlResult, SqlType, TypeTree, cast};
 
 use super::{
     CachedPlan, Services,
@@ -145,9 +145,7 @@ impl FilledTemplate {
                 continue;
             }
             let (value, sql_type) = number_literal(&written, state)?;
-            if sql_type != *to {
-                return Err(SqlError::internal("a number has another type than its parameter"));
-            }
+            assert_eq!(sql_type, *to, "a parameter keeps the type that its number has declared");
             values.push(value);
         }
         Ok(values)

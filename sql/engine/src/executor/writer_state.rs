@@ -73,9 +73,13 @@ impl WriterState {
         self.rare.get().is_some_and(|rare| rare.created.contains(&storage))
     }
 
-    /// Returns whether a row has had a placeholder for the commit timestamp.
+    /// Lists the OIDs of the tables in which a row has had a placeholder for the commit timestamp.
+    pub(crate) fn pending_tables(&self) -> impl Iterator<Item = u32> {
+        self.rare.get().into_iter().flat_map(|rare| rare.pending_rows.keys().copied())
+    }
+
     pub(crate) fn has_pending_rows(&self) -> bool {
-        self.rare.get().is_some_and(|rare| !rare.pending_rows.is_empty())
+        self.pending_tables().next().is_some()
     }
 
     pub(crate) fn has_read_etcd(&self) -> bool {

@@ -37,7 +37,7 @@ impl SqlSession {
             self.state.require_privileges(&plan.layout)?;
             (plan, None)
         };
-        self.supervisor().leave_worker().await?;
+        self.supervisor.leave_worker().await?;
         Ok(explain(&plan, options, measurements))
     }
 

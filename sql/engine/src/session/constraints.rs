@@ -84,7 +84,7 @@ impl SqlSession {
         while self.block().deferred_checks.position() > 0 {
             let all = self.block().deferred_checks.extract(0, |_| true);
             self.run_checks(all).await?;
-            self.supervisor().share_worker().await;
+            self.supervisor.share_worker().await;
         }
         Ok(())
     }

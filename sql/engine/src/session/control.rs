@@ -322,11 +322,9 @@ impl SqlSession {
                     }
                 };
                 let result = result.map_err(|error| match error.code {
-                    SqlState::QUERY_CANCELED => self
-                        .supervisor()
-                        .check_stop()
-                        .err()
-                        .unwrap_or_else(|| sql_error(KvError::LockTimeout)),
+                    SqlState::QUERY_CANCELED => {
+                        self.supervisor.check_stop().err().unwrap_or_else(|| sql_error(KvError::LockTimeout))
+                    }
                     _ => error,
                 });
                 result.inspect(|_| {

@@ -111,7 +111,7 @@ impl SqlSession {
                 return self.store_collected(&plan, insert.target.table.oid, blocks.into()).await;
             }
             Some(CopyMethod::Whole(blocks)) if !is_last => {
-                self.supervisor().leave_worker().await?;
+                self.supervisor.leave_worker().await?;
                 let new =
                     self.with_executor(&mut attempts, |executor| executor.spill_input(blocks.last())).await?;
                 blocks.extend(new);
@@ -143,7 +143,7 @@ impl SqlSession {
         let is_plain = matches!(source.node.kind, NodeKind::Input { .. })
             && !source.outputs.iter().any(Scalar::has_call);
         if is_plain && can_load(&self.state, table) {
-            self.supervisor().leave_worker().await?;
+            self.supervisor.leave_worker().await?;
             if self.with_executor(attempts, |executor| executor.is_empty(table)).await? {
                 return Ok(CopyMethod::Load(Vec::new()));
             }

@@ -31,7 +31,7 @@ impl SqlSession {
         count: Option<u64>,
     ) -> SqlResult<Option<ResultRows>> {
         let Some(locks) = &mut cursor.locks else { return Ok(None) };
-        let (supervisor, mut memory) = (self.supervisor(), self.services.memory.reservation());
+        let (supervisor, mut memory) = (self.supervisor.clone(), self.services.memory.reservation());
         let mut locked = cursor.rows.fetch(Some(0));
         while Some(locked.rows.len() as u64) != count && supervisor.load_rows(&mut cursor.rows).await? {
             supervisor.share_worker().await;

@@ -53,8 +53,11 @@ impl SqlSession {
                 SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "cursor can only scan forward");
             return Err(error.with_hint("Declare it with SCROLL option to enable backward scan."));
         }
-        let (supervisor, spill, cursor) =
-            (self.supervisor(), &self.services.spill, Arc::make_mut(&mut self.state.cursors).find(name)?);
+        let (supervisor, spill, cursor) = (
+            self.supervisor.clone(),
+            &self.services.spill,
+            Arc::make_mut(&mut self.state.cursors).find(name)?,
+        );
         let positions = cursor.rows.advance(direction, count);
         if is_move {
             return Ok(StatementOutcome::Done { tag: format!("MOVE {}", positions.len()) });
@@ -82,7 +85,7 @@ impl SqlSession {
         is_move: bool,
     ) -> SqlResult<StatementOutcome> {
         let mut locked = self.lock_next_rows(cursor, count).await?;
-        let (supervisor, rows) = (self.supervisor(), locked.as_mut().unwrap_or(&mut cursor.rows));
+        let (supervisor, rows) = (self.supervisor.clone(), locked.as_mut().unwrap_or(&mut cursor.rows));
         if is_move {
             return Ok(StatementOutcome::Done {
                 tag: format!("MOVE {}", supervisor.skip_rows(rows, count).await?),

@@ -38,7 +38,7 @@ impl SqlSession {
 
     async fn run_build_steps(&mut self, statement: &PreparedSql, mut step: IndexBuild) -> SqlResult<()> {
         loop {
-            self.supervisor().check_stop()?;
+            self.supervisor.check_stop()?;
             let attempts = Attempts::new(Vec::new(), Purpose::BuildIndex(step));
             let JobOutput::IndexBuild(next) = self.run_job(statement, attempts, true).await? else {
                 return Ok(());

@@ -63,6 +63,6 @@ impl SqlSession {
 
     /// Resolves the names of a read in the schema of the current snapshot.
     pub(super) async fn bind_read(&self, read: &Arc<KeyRead>) -> SqlResult<Arc<BoundRead>> {
-        self.supervisor().run(|| BoundRead::new(&self.state, read.clone()).map(Arc::new)).await
+        self.supervisor.run(|| BoundRead::new(&self.state, read.clone()).map(Arc::new)).await
     }
 }

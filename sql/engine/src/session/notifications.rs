@@ -84,7 +84,7 @@ impl SqlSession {
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         let now =
-            self.supervisor().wait_for(self.client.begin()).await?.map_err(sql_error)?.snapshot_timestamp();
+            self.supervisor.wait_for(self.client.begin()).await?.map_err(sql_error)?.snapshot_timestamp();
         let (listeners, session) = (&self.engine.listeners, self.client.session().unwrap_or_default());
         if self.subscription.is_none() {
             let arrival = Arc::new(Notify::new());

@@ -206,7 +206,7 @@ impl SqlSession {
         // Each run converts the literals again, because the schema and the time of the transaction may have changed.
         let (types, state) = (&plan.parameter_types[..], &self.state);
         let values = if filled.parses_strings(types) {
-            self.supervisor().run(|| filled.values(types, state)).await
+            self.supervisor.run(|| filled.values(types, state)).await
         } else {
             filled.values(types, state)
         };

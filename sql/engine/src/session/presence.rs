@@ -63,7 +63,7 @@ impl SqlSession {
     async fn join(&mut self, users: Users) -> SqlResult<KvTransaction> {
         let lock = [(users_key(self.state.schema.database.oid, users), LockMode::AccessShare)];
         let transaction = self.client.begin_local();
-        self.supervisor().wait_for(transaction.lock(&lock, true)).await?.map_err(sql_error)?;
+        self.supervisor.wait_for(transaction.lock(&lock, true)).await?.map_err(sql_error)?;
         Ok(transaction)
     }
 }

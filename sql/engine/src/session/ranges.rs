@@ -77,7 +77,7 @@ impl SqlSession {
         // From the end, each key is copied only once.
         starts.sort_unstable();
         for start in starts.iter().rev() {
-            self.supervisor().wait_for(self.client.split_at(start)).await?.map_err(sql_error)?;
+            self.supervisor.wait_for(self.client.split_at(start)).await?.map_err(sql_error)?;
         }
         Ok(())
     }
@@ -94,8 +94,8 @@ impl SqlSession {
                 Some((name, Some(_))) => return Err(wrong_object(name, "a permanent table")),
                 Some((name, None)) => return Err(undefined_relation(name)),
             };
-        let ranges = self.supervisor().wait_for(self.client.ranges(&from, &to)).await?.map_err(sql_error)?;
-        self.supervisor().leave_worker().await?;
+        let ranges = self.supervisor.wait_for(self.client.ranges(&from, &to)).await?.map_err(sql_error)?;
+        self.supervisor.leave_worker().await?;
         let row = |RangeStatus { number, start, end, replicas, leader }| {
             let nodes = Vec::from_iter(replicas.iter().map(ToString::to_string)).join(",");
             let [start, end] = [start, end]

@@ -22,7 +22,7 @@ impl SqlSession {
         action: &RoleAction,
     ) -> SqlResult<StatementOutcome> {
         let (changes, notices) =
-            self.supervisor().run(|| run_role_statement(&self.state, name, action)).await?;
+            self.supervisor.run(|| run_role_statement(&self.state, name, action)).await?;
         self.state.role_changes = changes;
         self.notices.extend(notices.into_iter().map(|error| Notice { severity: "NOTICE", error }));
         Ok(StatementOutcome::done(action.command_name()))
@@ -39,7 +39,7 @@ impl SqlSession {
                 .as_ref()
                 .ok_or_else(|| SqlError::unsupported("setting a password in this session"))?;
             *verifiers = self
-                .supervisor()
+                .supervisor
                 .wait_for(hash(name.clone(), password))
                 .await?
                 .map_err(|error| role_error(&error))?;

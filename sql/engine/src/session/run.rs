@@ -72,7 +72,8 @@ enum Outdated {
     LockedRows,
     /// The run has read rows, the clock or a sequence too early, before the previous holder of a lock had ended.
     LateReads,
-    /// Newer rows may change the result for another reason. For example, a function has slept.
+    /// Others may have committed while the run was waiting for something else than a row, such as a table's lock or the
+    /// end of a sleep. Or the run has failed with an error that newer rows may mend.
     OtherReads,
 }
 

@@ -99,8 +99,10 @@ impl SqlSession {
 
     /// Prepares the commit of a transaction that has changed the schema. Such commits take turns.
     pub(super) async fn merge_schema_version(&mut self) -> SqlResult<()> {
-        let (turn, supervisor) =
-            ([(schema_key(self.state.schema.database.oid), LockMode::AccessExclusive)], self.supervisor());
+        let (turn, supervisor) = (
+            [(schema_key(self.state.schema.database.oid), LockMode::AccessExclusive)],
+            self.supervisor.clone(),
+        );
         let transaction = self.transaction()?;
         // The wait is short, so `lock_timeout` does not apply.
         supervisor.wait_for(transaction.lock(&turn, true)).await?.map_err(sql_error)?;

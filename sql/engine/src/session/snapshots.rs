@@ -77,7 +77,7 @@ impl SqlSession {
                 .with_hint("The exporting transaction must still be open, on this node and in this database.")
             })?;
         let transaction =
-            self.supervisor().wait_for(self.client.begin_at_time(timestamp)).await?.map_err(sql_error)?;
+            self.supervisor.wait_for(self.client.begin_at_time(timestamp)).await?.map_err(sql_error)?;
         self.open(transaction);
         self.block().has_results = true;
         self.take_snapshot().await.map(|()| StatementOutcome::done("SET"))

@@ -39,7 +39,7 @@ impl SqlSession {
 
     /// Opens the transaction with a snapshot that is recent enough, or moves it to one.
     pub(super) async fn take_stale_snapshot(&mut self, staleness: Duration) -> SqlResult<()> {
-        let supervisor = self.supervisor();
+        let supervisor = self.supervisor.clone();
         let recent = supervisor.wait_for(self.client.recent_snapshot(staleness)).await?.map_err(sql_error)?;
         let timestamp = recent.max(self.seen.timestamp);
         self.block().is_stale = true;

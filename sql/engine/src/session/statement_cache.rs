@@ -4,9 +4,11 @@
 
 use std::{
     collections::{BTreeMap, VecDeque},
+    hash::BuildHasher,
     sync::Arc,
 };
 
+use foldhash::fast::FixedState;
 use sql_syntax::{Dialect, TextShape, ast::Statement};
 use sql_types::{SqlError, SqlResult};
 
@@ -47,7 +49,7 @@ pub(super) struct StatementCache {
     entries: BTreeMap<Vec<u8>, Entry>,
     total_bytes: usize,
     /// The hashes of the last shapes that had no entry. A statement that never comes again thus displaces no other.
-    seen_shapes: VecDeque<u32>,
+    seen_shapes: VecDeque<u64>,
     /// Accounts for the statements of the last text, until the next text or sync.
     pub(super) last_text: Reservation,
 }
@@ -83,7 +85,7 @@ impl StatementCache {
 
     /// Notes a shape that has no entry, and returns whether it has probably come before.
     fn note_shape(&mut self, key: &[u8]) -> bool {
-        let hash = key.iter().fold(0_u32, |hash, byte| hash.wrapping_mul(31).wrapping_add(u32::from(*byte)));
+        let hash = FixedState::default().hash_one(key);
         if self.seen_shapes.contains(&hash) {
             return true;
         }
@@ -158,7 +160,7 @@ impl SqlSession {
 
     /// Runs the parser. Returns the statements, and in GoogleSQL the names of the parameters.
     async fn parse_text(&mut self, text: &str) -> SqlResult<(Vec<Statement>, Vec<String>)> {
-        let (supervisor, cache) = (self.supervisor(), &mut self.statements);
+        let (supervisor, cache) = (self.supervisor.clone(), &mut self.statements);
         let (database, dialect) = (&self.state.schema.database.name, self.state.dialect);
         cache.last_text.clear();
         let parse = || {

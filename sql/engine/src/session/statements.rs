@@ -11,7 +11,7 @@ use crate::{
     ddl::SchemaChangeOutcome,
     executor::{Attempts, PlanOutput, Purpose, TransactionScope},
     plan::{Action, Plan},
-    results::{CommandTag, ResultRows, counted_tag},
+    results::{CommandTag, ResultRows},
 };
 
 impl SqlSession {
@@ -129,9 +129,9 @@ fn plan_outcome(plan: &Plan, output: PlanOutput, has_committed: bool) -> Stateme
     let tag = match plan.action {
         _ if let Some(command) = plan.layout.routine_command => CommandTag::Fixed(command.to_owned()),
         Action::Select(_) => CommandTag::Counted("SELECT"),
-        Action::Insert(_) => CommandTag::Fixed(counted_tag("INSERT 0", changed)),
+        Action::Insert(_) => CommandTag::Fixed(format!("INSERT 0 {changed}")),
         Action::Change(_) | Action::Merge(_) => {
-            CommandTag::Fixed(counted_tag(plan.action.command(), changed))
+            CommandTag::Fixed(format!("{} {changed}", plan.action.command()))
         }
     };
     match (plan.columns.clone(), tag) {

@@ -115,12 +115,12 @@ impl SqlSession {
     /// Starts a query, and returns its result as soon as the first rows are there.
     pub(super) async fn stream(&mut self, source: RowSource, parameters: Attempts) -> SqlResult<ResultRows> {
         let (supervisor, services, canceller) =
-            (self.supervisor(), self.services.clone(), Canceller::default());
+            (self.supervisor.clone(), self.services.clone(), Canceller::default());
         let (reader, mut writer) =
             (self.transaction()?.reader(), WriterState::new(&self.state, &services.memory));
         // The query must know which tables have placeholders, and not which rows.
-        let pending_tables = self.block().open.iter().flat_map(|open| open.writer.rare.pending_rows.keys());
-        writer.rare.pending_rows = pending_tables.map(|oid| (*oid, Default::default())).collect();
+        let pending_tables = self.block().open.iter().flat_map(|open| open.writer.pending_tables());
+        writer.rare.pending_rows = pending_tables.map(|oid| (oid, Default::default())).collect();
         let pin = reader.pin_snapshot();
         let permit = supervisor.wait_for(services.threads.acquire(services.user.as_deref())).await?;
         let (sender, receiver) = row_queue(canceller.clone());
@@ -145,7 +145,7 @@ impl SqlSession {
     /// Waits until the transaction's streaming query has ended, if there is one, and takes over its read checks. With
     /// `is_commit`, only the query of a cursor `WITH HOLD` still computes its remaining rows.
     pub(super) async fn end_stream(&mut self, is_commit: bool) -> SqlResult<()> {
-        let mut supervisor = self.supervisor();
+        let mut supervisor = self.supervisor.clone();
         let Some(open) = self.block.as_mut().and_then(|block| block.open.as_mut()) else { return Ok(()) };
         let Some(stream) = &mut open.stream else { return Ok(()) };
         if is_commit && !stream.is_held {

@@ -168,7 +168,7 @@ impl SqlSession {
 
     /// Returns the statements of Spanner that create the schema of the transaction's snapshot.
     pub async fn definitions(&mut self) -> SqlResult<Vec<String>> {
-        self.supervisor()
+        self.supervisor
             .run_once(|| {
                 if self.state.schema.database.is_googlesql {
                     googlesql_definitions(&self.state.schema)

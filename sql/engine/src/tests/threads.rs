@@ -58,7 +58,7 @@ async fn only_short_work_runs_while_all_threads_are_taken() {
 
 #[tokio::test]
 async fn long_work_continues_on_a_compute_thread() {
-    let supervisor = engine_with_one_thread().session().await.supervisor();
+    let supervisor = engine_with_one_thread().session().await.supervisor().clone();
     let work = || sql_types::count_long_work().map(|()| is_compute_thread());
     assert_eq!(with_statement_threads(async move { supervisor.run(work).await }).await, Some(Ok(true)));
 }

@@ -90,7 +90,7 @@ impl Connection {
         let StatementOutcome::Rows(mut result) = outcome else { return Ok(Rows::new()) };
 
         // After a commit, no error may look as if the statement had failed.
-        let (supervisor, has_committed) = (self.session.supervisor(), result.has_committed());
+        let (supervisor, has_committed) = (self.session.supervisor().clone(), result.has_committed());
         let supervisor = if has_committed { supervisor.after_commit() } else { supervisor };
         let explain = |error: SqlError| match has_committed {
             true => SqlError::new(SqlState::TRANSACTION_RESOLUTION_UNKNOWN, error.to_string()),

@@ -72,7 +72,7 @@ impl Executor<'_> {
         let due = Vec::from_iter(
             earlier
                 .iter()
-                .chain(&self.effects.borrow().rare.deferred_checks)
+                .chain(self.effects.borrow().deferred_checks())
                 .filter(|check| !are_deferred && check.is_due(&state))
                 .cloned(),
         );
