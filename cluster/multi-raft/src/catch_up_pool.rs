@@ -2,7 +2,7 @@
 //!
 //! A full pool first loses the entries of stalled followers, the largest group first. These followers then need a snapshot.
 //! A follower that fetches a snapshot needs all later entries, or it would have to begin again. So if transfers fill half
-//! of the pool, their groups delay proposals.
+//! of the pool, or have overflowed it, their groups delay proposals.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
@@ -39,8 +39,10 @@ pub fn tick(replicas: &mut BTreeMap<GroupId, RaftReplica>, pool_bytes: usize, dr
     let allowance = allowance(pool_bytes, used_bytes, transfers);
     for (id, replica) in leaders {
         // Delays last until the end of the transfer. Otherwise a slow follower would stay half a pool behind.
-        let is_short =
-            (used_bytes > pool_bytes / 2 && replica.pooled_bytes() > 0) || replica.delays_proposals();
+        // A burst can fill the pool between two ticks. The pool is empty again by now, so only the overflow shows it.
+        let is_short = (used_bytes > pool_bytes / 2 && replica.pooled_bytes() > 0)
+            || replica.delays_proposals()
+            || replica.has_overflowed_transfer();
         // The operator must always be able to remove a node.
         let is_delayed = is_short && id != CATALOG_GROUP && replica.running_transfers() > 0;
         if replica.pace(is_delayed.then_some(allowance), transfers) {

@@ -157,6 +157,33 @@ fn a_new_member_catches_up_with_one_snapshot_while_clients_write() {
 }
 
 #[test]
+fn bursts_that_fill_the_pool_within_a_tick_restart_a_transfer_only_once() {
+    let mut cluster = three_of_four(None);
+    cluster.count(0..STATE_ENTRIES);
+    let leader = cluster.leader();
+    let members = Members { learners: [NodeId(4)].into(), ..Members::of((1..=3).map(NodeId)) };
+    drop(cluster.node(leader).change_members(TALLY_GROUP, members));
+
+    let mut overflows = 0;
+    for _ in 0..20 {
+        cluster.run_ticks(30);
+        let Some(lag) = cluster.lag_of_newcomer() else { break };
+        overflows = lag.overflows;
+        assert!(overflows <= 1, "{lag:?}");
+        if lag.copied_percent.is_none() {
+            continue;
+        }
+        for _ in 0..200 {
+            drop(cluster.propose(leader, 0));
+            cluster.run_until_idle();
+        }
+    }
+    assert_eq!((overflows, cluster.lag_of_newcomer()), (1, None));
+    assert_eq!(cluster.stored_state(4).0, 2, "each copy begins a generation");
+    assert_eq!(cluster.stored_state(4).1, cluster.stored_state(leader).1);
+}
+
+#[test]
 fn a_follower_that_dies_during_its_transfer_delays_writes_for_five_seconds() {
     let answers_after_death = |injected_bug| {
         let (mut cluster, mut writers) = join_under_load(injected_bug);
