@@ -131,7 +131,8 @@ impl RaftTransport {
             node,
             incarnation: (start.number, start.nonce),
             is_alive: status.alive,
-            has_close_clock: has_valid_clock(&status),
+            // Each change of this set is published. The verdict of a single late heartbeat would never be corrected.
+            has_close_clock: !self.wrong_clocks.contains(&node),
         }));
     }
 

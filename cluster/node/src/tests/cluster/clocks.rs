@@ -54,6 +54,31 @@ fn a_node_with_a_wrong_clock_uses_the_time_of_the_majority() {
 }
 
 #[test]
+fn heartbeats_that_arrive_late_and_together_do_not_end_the_exchange_of_rows() {
+    let (mut cluster, table) = voters_with_table();
+    cluster.run_ticks(STEADY_TICKS);
+
+    // Node 1 gives node 3 up. The oldest of the held heartbeats then shows a clock that is 15 seconds behind.
+    let mut held = Vec::new();
+    for _ in 0..300 {
+        (1..=3).for_each(|id| cluster.tick(id));
+        for id in [3, 2, 1, 3, 2, 1] {
+            let mut queues = cluster.network.to.lock();
+            let queue = queues.entry(NodeId(1)).or_default();
+            held.extend(queue.iter().filter(|(from, ..)| *from == NodeId(3)).cloned());
+            queue.retain(|(from, ..)| *from != NodeId(3));
+            drop(queues);
+            cluster.step(id, true);
+        }
+    }
+    assert!(!cluster.node(1).store().catalog.cluster().is_live(NodeId(3)));
+    cluster.network.to.lock().entry(NodeId(1)).or_default().extend(held);
+
+    cluster.run_ticks(STEADY_TICKS);
+    assert_eq!(write(&mut cluster, 1, row(table, 1), Consistency::All), Ok(()));
+}
+
+#[test]
 fn all_nodes_follow_a_majority_that_jumps_but_delete_nothing_by_its_time() {
     let (mut cluster, table) = voters_with_table();
     let before = [1, 2, 3].map(|id| cluster.clock(id).expiry().micros());
