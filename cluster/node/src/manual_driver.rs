@@ -2,7 +2,7 @@
 //! [`ManualDriver`], which do the work of the threads. Client protocols and the transport use such a node like any
 //! other node.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use api::StateMachine;
 use core_types::{Error, GroupId};
@@ -10,8 +10,11 @@ use runtime::Env;
 use wal::LogWorker;
 
 use crate::{
-    AdvertisedAddresses, BootstrapConfig, ManualNode, Node, Settings, context::NodeContext,
-    maintenance::MaintenanceWorker, scrubber::Scrubber, wake_signal::MaintenanceResult,
+    AdvertisedAddresses, BootstrapConfig, ManualNode, Node, Settings,
+    context::NodeContext,
+    maintenance::MaintenanceWorker,
+    scrubber::Scrubber,
+    wake_signal::{MaintenanceResult, QUIET},
 };
 
 /// Does the work of a node's threads, one step at a time. Dropping the driver stops the event loop, and unfinished
@@ -20,6 +23,8 @@ pub struct ManualDriver {
     event_loop: InstalledEventLoop,
     log: LogWorker,
     maintenance_worker: MaintenanceWorker,
+    /// The time since boot until which maintenance sleeps, unless it is woken.
+    sleeps_until: Duration,
     scrubber: Scrubber,
 }
 
@@ -52,7 +57,13 @@ impl Node {
         context.runner.check_clock();
         Ok((
             Node { node_core, own, threads: runtime::sync::Mutex::new(Vec::new()) },
-            ManualDriver { event_loop: InstalledEventLoop(context), log, maintenance_worker, scrubber },
+            ManualDriver {
+                event_loop: InstalledEventLoop(context),
+                log,
+                maintenance_worker,
+                sleeps_until: Duration::ZERO,
+                scrubber,
+            },
         ))
     }
 }
@@ -67,13 +78,21 @@ impl ManualDriver {
         self.event_loop.0.tables.failure().map_or(Ok(any), |cause| Err(cause.clone()))
     }
 
-    /// Runs one maintenance step. Returns whether there may be more to do.
+    /// Runs one maintenance step, unless the thread for it would be asleep. Returns whether there may be more to do.
     ///
     /// # Errors
     /// Like [`ManualDriver::sync`].
     pub fn run_maintenance(&mut self) -> Result<bool, Error> {
-        let more = self.maintenance_worker.step() == MaintenanceResult::More;
-        self.event_loop.0.tables.failure().map_or(Ok(more), |cause| Err(cause.clone()))
+        let context = &self.event_loop.0;
+        let now = context.clock.time_since_boot();
+
+        // Even a step without work looks at each tree, and a simulator calls this up to a thousand times a second.
+        let mut result = MaintenanceResult::Done;
+        if context.maintenance.take_wanted() || now >= self.sleeps_until {
+            result = self.maintenance_worker.step();
+            self.sleeps_until = if result == MaintenanceResult::Done { now + QUIET } else { now };
+        }
+        context.tables.failure().map_or(Ok(result == MaintenanceResult::More), |cause| Err(cause.clone()))
     }
 
     /// Runs the ticks and retries of the event loop that are due, and the scrubber. Must be called at least every 50 ms.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use runtime::sync::{Condvar, Mutex};
 
 /// Time without writes after which the newest sorted runs are merged.
-const QUIET: Duration = Duration::from_secs(1);
+pub(crate) const QUIET: Duration = Duration::from_secs(1);
 /// Time between two attempts while the disk is full.
 const FULL_DISK_POLL: Duration = Duration::from_millis(200);
 
@@ -50,6 +50,11 @@ impl WakeSignal {
         if !std::mem::replace(&mut state.wanted, true) {
             self.rung.notify_one();
         }
+    }
+
+    /// Returns whether the thread was woken since the last call. A node without threads asks this instead of waiting.
+    pub(crate) fn take_wanted(&self) -> bool {
+        std::mem::take(&mut self.state.lock().wanted)
     }
 
     /// Tells the maintenance thread to stop, without waiting for its end.
