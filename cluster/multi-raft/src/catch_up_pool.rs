@@ -1,8 +1,8 @@
 //! Limits the memory in which the leaders of a node keep entries for followers that lag behind: the *catch-up pool* (ADR 78).
 //!
 //! A full pool first loses the entries of stalled followers, the largest group first. These followers then need a snapshot.
-//! A follower that fetches a snapshot needs all later entries, or it would have to begin again. So if transfers fill half
-//! of the pool, or have overflowed it, their groups delay proposals.
+//! A follower that fetches a snapshot needs all later entries, or it would have to begin again. So a Raft group delays its
+//! proposals if snapshot transfers fill half of the pool, or if a full pool has restarted one of its transfers.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
@@ -39,7 +39,7 @@ pub fn tick(replicas: &mut BTreeMap<GroupId, RaftReplica>, pool_bytes: usize, dr
     let allowance = allowance(pool_bytes, used_bytes, transfers);
     for (id, replica) in leaders {
         // Delays last until the end of the transfer. Otherwise a slow follower would stay half a pool behind.
-        // A burst can fill the pool between two ticks. The pool is empty again by now, so only the overflow shows it.
+        // A burst of writes can fill the pool between two ticks. `shrink` then empties it, so `used_bytes` misses the burst.
         let is_short = (used_bytes > pool_bytes / 2 && replica.pooled_bytes() > 0)
             || replica.delays_proposals()
             || replica.has_overflowed_transfer();

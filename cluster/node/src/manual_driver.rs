@@ -23,7 +23,7 @@ pub struct ManualDriver {
     event_loop: InstalledEventLoop,
     log: LogWorker,
     maintenance_worker: MaintenanceWorker,
-    /// The time since boot until which maintenance sleeps, unless it is woken.
+    /// Delays the next maintenance step until this time since boot. A wake-up signal ends the delay early.
     sleeps_until: Duration,
     scrubber: Scrubber,
 }
@@ -78,7 +78,9 @@ impl ManualDriver {
         self.event_loop.0.tables.failure().map_or(Ok(any), |cause| Err(cause.clone()))
     }
 
-    /// Runs one maintenance step, unless the thread for it would be asleep. Returns whether there may be more to do.
+    /// Runs one step of flushes and compactions. Returns whether there may be more to do.
+    ///
+    /// After a step without work, does nothing until a wake-up signal arrives or a second has passed.
     ///
     /// # Errors
     /// Like [`ManualDriver::sync`].

@@ -131,7 +131,8 @@ impl RaftTransport {
             node,
             incarnation: (start.number, start.nonce),
             is_alive: status.alive,
-            // Each change of this set is published. The verdict of a single late heartbeat would never be corrected.
+            // Uses the result of `check_clocks`, whose changes always reach this table. The latest heartbeat may have
+            // arrived late, and a later one does not update the table.
             has_close_clock: !self.wrong_clocks.contains(&node),
         }));
     }

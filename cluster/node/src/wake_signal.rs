@@ -52,7 +52,7 @@ impl WakeSignal {
         }
     }
 
-    /// Returns whether the thread was woken since the last call. A node without threads asks this instead of waiting.
+    /// Clears the wake-up flag, and returns whether it was set. A simulated node polls the flag, because it cannot block.
     pub(crate) fn take_wanted(&self) -> bool {
         std::mem::take(&mut self.state.lock().wanted)
     }

@@ -221,7 +221,7 @@ impl RaftReplica {
         self.catch_up.followers.values().filter(is_running).count()
     }
 
-    /// Returns whether a transfer that makes progress has had to begin again, because the pool was full.
+    /// Returns whether a full catch-up pool has restarted the snapshot transfer of a follower. Ignores stalled followers.
     pub(crate) fn has_overflowed_transfer(&self) -> bool {
         let advancing = self.catch_up.followers.values().filter(|follower| follower.is_advancing());
         advancing.flat_map(|follower| &follower.transfer).any(|transfer| transfer.overflows() > 0)

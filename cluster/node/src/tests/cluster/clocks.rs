@@ -58,7 +58,7 @@ fn heartbeats_that_arrive_late_and_together_do_not_end_the_exchange_of_rows() {
     let (mut cluster, table) = voters_with_table();
     cluster.run_ticks(STEADY_TICKS);
 
-    // Node 1 gives node 3 up. The oldest of the held heartbeats then shows a clock that is 15 seconds behind.
+    // Holds back the messages of node 3 until node 1 marks it as down. Its oldest heartbeat then shows a clock that is 15 seconds behind.
     let mut held = Vec::new();
     for _ in 0..300 {
         (1..=3).for_each(|id| cluster.tick(id));
