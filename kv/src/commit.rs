@@ -23,7 +23,7 @@ use bytes::Bytes;
 use core_types::{Error, ErrorKind, is_injected};
 use futures_util::future::select;
 use replicated_state::read_blocking;
-use runtime::time;
+use runtime::{Entropy, time};
 
 use crate::{
     commit::{
@@ -60,8 +60,8 @@ const MIN_PART_BYTES: usize = 256;
 /// Number of written keys up to which the committing task itself reads their versions ahead.
 const MAX_PROBED_KEYS: usize = 128;
 
-/// Maximum pause after an attempt that has met prepared locks, in microseconds.
-const MAX_RANDOM_PAUSE_US: u64 = 5_000;
+/// Lowest and highest limit of the random pause after an attempt that has met prepared locks.
+const RANDOM_PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(1));
 
 /// A decided commit counts as large if its writes are not all applied after this many microseconds.
 const LONG_FINISH_US: u64 = 2_000_000;
@@ -228,6 +228,7 @@ impl<'a> Committer<'a> {
             self.attempt.number += 1;
             let Plan { attempt, large_ranges, has_merged_checks, shrinkable_bytes } = self.next_attempt(&map);
             let releases_locks = attempt.decision.0 == RangeId::FIRST && !self.prepares_all();
+            let began = node.clock.time_since_boot();
             let result = match large_ranges.is_empty() {
                 true => attempt.run(self.link).await?,
                 false => Box::pin(self.run_large(attempt, &large_ranges)).await?,
@@ -244,8 +245,7 @@ impl<'a> Committer<'a> {
                     let waited = waits_since.map(|since| now - since);
                     waits_since.get_or_insert(now);
                     self.footprint.check_wait(waited)?;
-                    // Two transactions that have blocked each other must not try again at the same time.
-                    time::sleep(Duration::from_micros(node.entropy.below(MAX_RANDOM_PAUSE_US))).await;
+                    time::sleep(random_pause(&node.entropy, now - began)).await;
                     if let Some(patience) = &mut patience
                         && waited < Some(MAX_LARGE_WAIT)
                         && self.may_wait_for_large()
@@ -443,6 +443,15 @@ impl<'a> Committer<'a> {
         };
         Plan { attempt, large_ranges, has_merged_checks, shrinkable_bytes }
     }
+}
+
+/// Returns the pause after an attempt that has taken `attempt_time` and has met prepared locks.
+///
+/// Two commits can each prepare in the range where the other one decides. They then refuse each other whenever their
+/// attempts overlap. So the pauses must differ by more than an attempt takes, also on slow disks and between regions.
+fn random_pause(entropy: &Entropy, attempt_time: Duration) -> Duration {
+    let limit = (4 * attempt_time).clamp(RANDOM_PAUSES.0, RANDOM_PAUSES.1);
+    Duration::from_micros(entropy.below(limit.as_micros() as u64))
 }
 
 fn result_of(verdict: Verdict) -> Result<(), KvError> {

@@ -3,6 +3,7 @@
 use std::{
     sync::atomic::{AtomicBool, Ordering},
     thread,
+    time::Duration,
 };
 
 use super::{is_installed, output_of, psql, run};
@@ -50,6 +51,19 @@ fn statements_work_over_the_ranges_of_one_node_and_after_its_crash() {
             .map(|name| http::metric(server.http(), &format!("holdfast_sql_{name}")));
         (leaders >= ranges && prepared == 0.0).then_some(())
     });
+}
+
+#[test]
+#[ignore = "cargo xtask test --more"]
+fn one_of_two_commits_that_block_each_other_succeeds_on_a_slow_disk() {
+    need_python!();
+    let server = ServerOptions::new("ranges-crossed").with_slow_syncs().start();
+    let mut program = Program::start(&server, "postgresql/crossed_commits.py", &[]);
+    program.expect("ready", LIMIT);
+    server.delay_syncs(Duration::from_millis(100));
+    program.tell("commit");
+    program.expect("done", LIMIT);
+    program.finish();
 }
 
 #[test]
