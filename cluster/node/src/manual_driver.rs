@@ -10,12 +10,12 @@ use runtime::Env;
 use wal::LogWorker;
 
 use crate::{
-    AdvertisedAddresses, BootstrapConfig, ManualNode, Node, Settings,
-    context::NodeContext,
-    maintenance::MaintenanceWorker,
-    scrubber::Scrubber,
-    wake_signal::{MaintenanceResult, QUIET},
+    AdvertisedAddresses, BootstrapConfig, ManualNode, Node, Settings, context::NodeContext,
+    maintenance::MaintenanceWorker, scrubber::Scrubber, wake_signal::MaintenanceResult,
 };
+
+/// Maximum time between two maintenance steps, which also do the periodic checks.
+const IDLE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Does the work of a node's threads, one step at a time. Dropping the driver stops the event loop, and unfinished
 /// requests get an uncertain outcome.
@@ -92,7 +92,7 @@ impl ManualDriver {
         let mut result = MaintenanceResult::Done;
         if context.maintenance.take_wanted() || now >= self.sleeps_until {
             result = self.maintenance_worker.step();
-            self.sleeps_until = if result == MaintenanceResult::Done { now + QUIET } else { now };
+            self.sleeps_until = if result == MaintenanceResult::Done { now + IDLE_PAUSE } else { now };
         }
         context.tables.failure().map_or(Ok(result == MaintenanceResult::More), |cause| Err(cause.clone()))
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use runtime::sync::{Condvar, Mutex};
 
 /// Time without writes after which the newest sorted runs are merged.
-pub(crate) const QUIET: Duration = Duration::from_secs(1);
+const QUIET: Duration = Duration::from_secs(1);
 /// Time between two attempts while the disk is full.
 const FULL_DISK_POLL: Duration = Duration::from_millis(200);
 

@@ -215,16 +215,19 @@ impl RaftReplica {
         if self.exceeds_retention() { self.core.store().bytes_up_to(self.applied) } else { 0 }
     }
 
+    fn advancing_transfers(&self) -> impl Iterator<Item = &Transfer> {
+        let advancing = self.catch_up.followers.values().filter(|follower| follower.is_advancing());
+        advancing.flat_map(|follower| &follower.transfer)
+    }
+
     /// Returns the number of the transfers that make progress.
     pub(crate) fn running_transfers(&self) -> usize {
-        let is_running = |it: &&Follower| it.transfer.is_some() && it.is_advancing();
-        self.catch_up.followers.values().filter(is_running).count()
+        self.advancing_transfers().count()
     }
 
     /// Returns whether a full catch-up pool has restarted the snapshot transfer of a follower. Ignores stalled followers.
     pub(crate) fn has_overflowed_transfer(&self) -> bool {
-        let advancing = self.catch_up.followers.values().filter(|follower| follower.is_advancing());
-        advancing.flat_map(|follower| &follower.transfer).any(|transfer| transfer.overflows() > 0)
+        self.advancing_transfers().any(|transfer| transfer.overflows() > 0)
     }
 
     pub(crate) fn delays_proposals(&self) -> bool {
@@ -241,7 +244,7 @@ impl RaftReplica {
         self.forget_old_entries(u64::MAX);
     }
 
-    /// Releases the snapshots whose later entries are gone, so that their followers begin again at once.
+    /// Releases the snapshots whose later entries are gone, so that their followers stop copying them.
     fn restart_useless_transfers(&mut self) {
         let first = self.core.store().first();
         for (node, follower) in &mut self.catch_up.followers {
