@@ -60,7 +60,7 @@ const MIN_PART_BYTES: usize = 256;
 /// Number of written keys up to which the committing task itself reads their versions ahead.
 const MAX_PROBED_KEYS: usize = 128;
 
-/// Lowest and highest limit of the random pause after an attempt that has met prepared locks.
+/// Clamps the maximum of the random backoff that [`random_pause`] chooses.
 const RANDOM_PAUSES: (Duration, Duration) = (Duration::from_millis(5), Duration::from_secs(1));
 
 /// A decided commit counts as large if its writes are not all applied after this many microseconds.
@@ -445,10 +445,10 @@ impl<'a> Committer<'a> {
     }
 }
 
-/// Returns the pause after an attempt that has taken `attempt_time` and has met prepared locks.
+/// Returns a random backoff for a commit attempt that ran for `attempt_time` and aborted on another transaction's locks.
 ///
-/// Two commits can each prepare in the range where the other one decides. They then refuse each other whenever their
-/// attempts overlap. So the pauses must differ by more than an attempt takes, also on slow disks and between regions.
+/// In two-phase commit, two transactions can each lock a range that the other needs, and then both abort. To end this
+/// livelock, their retries must not overlap. So the backoff grows with the attempt, which slow disks and links prolong.
 fn random_pause(entropy: &Entropy, attempt_time: Duration) -> Duration {
     let limit = (4 * attempt_time).clamp(RANDOM_PAUSES.0, RANDOM_PAUSES.1);
     Duration::from_micros(entropy.below(limit.as_micros() as u64))

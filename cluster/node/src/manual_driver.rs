@@ -14,7 +14,7 @@ use crate::{
     maintenance::MaintenanceWorker, scrubber::Scrubber, wake_signal::MaintenanceResult,
 };
 
-/// Maximum time between two maintenance steps, which also do the periodic checks.
+/// Limits how long idle maintenance sleeps, so that its periodic checks run without a wake-up signal.
 const IDLE_PAUSE: Duration = Duration::from_secs(1);
 
 /// Does the work of a node's threads, one step at a time. Dropping the driver stops the event loop, and unfinished
