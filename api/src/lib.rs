@@ -71,8 +71,8 @@ pub use objects::{
 pub use replica_set::{DEFAULT_REPLICAS, RangeStore, ReplicaMoves, ReplicaSet};
 pub use ring::{ChangeStage, LostRange, OwnerChange, Ring, RingChange, RingRange};
 pub use state_machines::{
-    BlockingTask, CallHandler, EmptyStateStore, Proposal, RaftRole, RaftStatus, RangeMachines, ReadError,
-    StateChanges, StateIterator, StateMachine, StateMachines, StateStore,
+    BlockingTask, CallHandler, CallerTerm, EmptyStateStore, Proposal, RaftRole, RaftStatus, RangeMachines,
+    ReadError, StateChanges, StateIterator, StateMachine, StateMachines, StateStore,
 };
 pub use tables::{
     BatchRequest, CasCondition, CasOutcome, CasRequest, Consistency, CounterRequest, Increment, ReadRequest,

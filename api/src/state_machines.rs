@@ -116,7 +116,7 @@ impl RaftRole {
 /// Status of a Raft group, as this node's replica knows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RaftStatus {
-    /// Current term. It never decreases.
+    /// Current term. It never decreases, and it rises before the replica sends any message of a later term.
     pub term: u64,
     /// The leader, if the replica knows one.
     pub leader: Option<NodeId>,
@@ -339,6 +339,15 @@ impl From<Bytes> for Proposal {
 /// Takes a request from [`StateMachines::call_leader`]. It runs on a thread that serves all connections, so it must not block.
 pub type CallHandler = Arc<dyn Fn(Bytes, Completion<Bytes>) + Send + Sync>;
 
+/// The Raft term that a node's replica had when that node sent a [call](StateMachines::call_leader).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CallerTerm {
+    /// The calling node.
+    pub node: NodeId,
+    /// Its [`RaftStatus::term`].
+    pub term: u64,
+}
+
 /// Gives access to the replicated state machines.
 pub trait StateMachines: Send + Sync {
     /// Proposes an entry. The answer is the result of [`StateMachine::apply`], and is sent once the entry is durable
@@ -355,6 +364,20 @@ pub trait StateMachines: Send + Sync {
     /// first calls this method and then reads the local state is therefore linearizable. Needs a `Read` permit on the
     /// state machine.
     fn barrier(&self, permit: Permit, group: GroupId, completion: Completion<()>);
+
+    /// Works like [`StateMachines::barrier`], but covers only the entries that were acknowledged before `caller` read its term.
+    ///
+    /// A leader needs no round of messages for this if it is in that term, and forms a majority with the caller.
+    fn barrier_for_call(
+        &self,
+        permit: Permit,
+        group: GroupId,
+        caller: CallerTerm,
+        completion: Completion<()>,
+    ) {
+        let _ = caller;
+        self.barrier(permit, group, completion);
+    }
 
     /// Returns `true` if a [barrier](StateMachines::barrier) would complete at once, so that the caller needs none.
     fn is_current(&self, group: GroupId) -> bool {

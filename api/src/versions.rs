@@ -23,6 +23,8 @@ pub enum Feature {
     OrderedOffsets,
     /// SQL stores the padding of `char(n)`, and a partition's own order of columns.
     PaddingAndColumnOrder,
+    /// Calls for snapshots and timestamps name their [`CallerTerm`](crate::CallerTerm), and the ranges that a commit changes.
+    CallerTerms,
 }
 
 impl Feature {
@@ -35,7 +37,8 @@ impl Feature {
             | Feature::RowAnnotations
             | Feature::ExactAcls
             | Feature::OrderedOffsets
-            | Feature::PaddingAndColumnOrder => 5,
+            | Feature::PaddingAndColumnOrder
+            | Feature::CallerTerms => 5,
         };
         assert!(
             VersionRange::BUILD.supports(first_version),

@@ -234,6 +234,7 @@ impl<'a> Committer<'a> {
                 false => Box::pin(self.run_large(attempt, &large_ranges)).await?,
             };
             was_blocked = result == Ok(Verdict::Aborted);
+            let mut jitter = Duration::ZERO;
             let cause = match result {
                 Ok(Verdict::Conflict) if has_merged_checks && false_conflicts < MAX_FALSE_CONFLICTS => {
                     false_conflicts += 1;
@@ -245,7 +246,7 @@ impl<'a> Committer<'a> {
                     let waited = waits_since.map(|since| now - since);
                     waits_since.get_or_insert(now);
                     self.footprint.check_wait(waited)?;
-                    time::sleep(random_pause(&node.entropy, now - began)).await;
+                    jitter = random_pause(&node.entropy, now - began);
                     if let Some(patience) = &mut patience
                         && waited < Some(MAX_LARGE_WAIT)
                         && self.may_wait_for_large()
@@ -263,7 +264,10 @@ impl<'a> Committer<'a> {
                 }
                 Err(cause) => cause,
             };
-            patience.get_or_insert_with(|| Patience::new(&node.clock)).pause(cause).await?;
+            patience
+                .get_or_insert_with(|| Patience::new(&node.clock))
+                .pause_with_jitter(cause, jitter)
+                .await?;
         }
     }
 

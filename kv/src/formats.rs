@@ -18,5 +18,6 @@ pub(crate) mod calls;
 pub(crate) mod entry;
 mod entry_parts;
 pub(crate) mod queries;
+pub(crate) mod range_slots;
 pub(crate) mod records;
 pub(crate) mod timestamp_fields;

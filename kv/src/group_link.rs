@@ -8,7 +8,8 @@ use std::{
 };
 
 use api::{
-    CompletionFuture, DecidingGroup, Principal, Proposal, ReplicaSet, completion, future_of, on_completion,
+    CallerTerm, CompletionFuture, DecidingGroup, Feature, Principal, Proposal, ReplicaSet, completion,
+    future_of, on_completion,
 };
 use bytes::Bytes;
 use core_types::Error;
@@ -65,12 +66,17 @@ impl<'a> Patience<'a> {
 
     /// Pauses before the next try. Returns `cause` instead if it is permanent, or if the time is over.
     pub(crate) async fn pause(&mut self, cause: Error) -> Result<(), Error> {
+        self.pause_with_jitter(cause, Duration::ZERO).await
+    }
+
+    /// Works like [`Patience::pause`], and adds `jitter` to the pause.
+    pub(crate) async fn pause_with_jitter(&mut self, cause: Error, jitter: Duration) -> Result<(), Error> {
         if !is_temporary(&cause) || self.paused >= PATIENCE || self.clock.time_since_boot() >= self.deadline {
             return Err(cause);
         }
         let pause = self.paused.clamp(PAUSES.0, PAUSES.1);
         self.paused += pause;
-        time::sleep(pause).await;
+        time::sleep(pause + jitter).await;
         Ok(())
     }
 }
@@ -120,13 +126,25 @@ impl GroupLink {
         }
     }
 
-    /// Returns when the local replica of `range` has every entry that was acknowledged before the call. Tries once.
-    pub(crate) async fn barrier(&self, range: RangeId) -> Result<(), Error> {
+    /// Returns when the local replica of `range` has every entry that was acknowledged before `caller` sent its call, or else
+    /// before now. Tries once.
+    pub(crate) async fn barrier(&self, range: RangeId, caller: Option<CallerTerm>) -> Result<(), Error> {
         let group = self.group_of(range);
         if group.is_current() {
             return Ok(());
         }
-        future_of(|completion| group.barrier(&Principal::Node, completion)).await
+        future_of(|completion| match caller {
+            Some(caller) => group.barrier_for_call(caller, completion),
+            None => group.barrier(&Principal::Node, completion),
+        })
+        .await
+    }
+
+    /// Returns this node's term for a call to the leader of `range`. The answer covers only what has happened before now.
+    pub(crate) fn caller_term(&self, range: RangeId) -> Option<CallerTerm> {
+        let cluster = self.group.cluster();
+        let term = self.group_of(range).status().term;
+        cluster.has(Feature::CallerTerms).then_some(CallerTerm { node: cluster.local, term })
     }
 
     /// Sends a call to the leader of `range` once.
@@ -136,15 +154,16 @@ impl GroupLink {
 
     /// Returns the leader of the range of `replica`, if that is on this node.
     pub(crate) fn local_leader(&self, replica: &Replica) -> Option<Arc<dyn LocalLeader>> {
-        // Calls to a lost range must take the way that refuses them.
-        let is_lost = || {
-            let group = self.group.range_store().group_of_range(replica.id.0);
-            self.group.cluster().range(group).is_some_and(|range| range.moves.is_lost)
-        };
-        if !replica.is_leader() || (replica.id != RangeId::FIRST && is_lost()) {
+        if !replica.is_leader() || self.is_lost(replica.id) {
             return None;
         }
         replica.leader.read().as_ref()?.upgrade()
+    }
+
+    /// Returns whether a range has lost most of its replicas. Its readers and writers must make the calls that refuse them.
+    fn is_lost(&self, range: RangeId) -> bool {
+        let group = || self.group.range_store().group_of_range(range.0);
+        range != RangeId::FIRST && self.group.cluster().range(group()).is_some_and(|it| it.moves.is_lost)
     }
 
     fn local_leader_of(&self, range: RangeId) -> Option<Arc<dyn LocalLeader>> {
@@ -164,15 +183,22 @@ impl GroupLink {
     /// Lets [`LocalNode::latest`], and the readable snapshots of the first range, cover every commit that was acknowledged before.
     pub(crate) async fn learn_latest(&self) -> Result<(), KvError> {
         let node = &*self.node;
-        let first = RangeId::FIRST;
+
         // Then no other range has a later commit than the first one, whose log is enough.
-        let is_bound_passed = || node.replica.authority().bound <= node.replica.newest();
-        if is_bound_passed() {
-            with_patience(&node.clock, || self.barrier(first)).await?;
-            if is_bound_passed() {
+        let passed_bound = || {
+            let newest = node.replica.newest();
+            Some((node.replica.authority().bound, newest)).filter(|(bound, newest)| bound <= newest)
+        };
+        if passed_bound().is_some() {
+            with_patience(&node.clock, || self.barrier(RangeId::FIRST, None)).await?;
+            if let Some((bound, newest)) = passed_bound() {
+                if node.replica.has_splits() {
+                    node.range_changes.complete_from_log(bound, newest);
+                }
                 return Ok(());
             }
         }
+
         let timestamp = match self.local_leader(&node.replica).and_then(|leader| leader.snapshot_at_once()) {
             Some(answer) => self.accept_snapshot(&answer),
             None => {
@@ -193,9 +219,13 @@ impl GroupLink {
         let mut last = node.last_snapshot.lock().await;
         if last.request <= earlier_requests {
             let request = node.snapshot_requests.fetch_add(1, SeqCst) + 1;
-            let answer = self.call(RangeId::FIRST, Call::Snapshot).await?;
+            let answer = self.call(RangeId::FIRST, Call::Snapshot(self.caller_term(RangeId::FIRST))).await?;
+            // A leader of an earlier release sends no table.
+            if !answer.content.is_empty() {
+                node.range_changes.merge(answer.numbers()?);
+            }
             if !wait_briefly(&node.replica, |replica| replica.index() >= answer.index).await {
-                self.barrier(RangeId::FIRST).await?;
+                self.barrier(RangeId::FIRST, None).await?;
             }
             *last = LastSnapshot { request, timestamp: self.accept_snapshot(&answer) };
         }
@@ -231,6 +261,12 @@ impl GroupLink {
         {
             replica.set_readable(answer.timestamp, answer.index);
         }
+
+        // The snapshot may have shown that the range has no commit which this replica lacks.
+        if timestamp > replica.readable_until() && replica.id != RangeId::FIRST && !self.is_lost(replica.id) {
+            let (since, until) = self.node.range_changes.unchanged_between(replica.id);
+            replica.skip_unchanged(since, until);
+        }
         timestamp <= replica.readable_until()
     }
 
@@ -250,9 +286,9 @@ impl GroupLink {
             let _turn = replica.read_turn.lock().await;
             if replica.readable_until() < timestamp {
                 let latest = node.latest().max(timestamp);
-                let index = self.call(replica.id, Call::ReadIndex).await?.index;
+                let index = self.call(replica.id, Call::ReadIndex(self.caller_term(replica.id))).await?.index;
                 if !wait_briefly(replica, |replica| replica.index() >= index).await && is_first {
-                    self.barrier(replica.id).await?;
+                    self.barrier(replica.id, None).await?;
                 }
                 replica.set_readable(latest, index);
             }
@@ -272,7 +308,7 @@ impl GroupLink {
         if wait_briefly(&self.node.replica, is_reached).await {
             return Ok(());
         }
-        with_patience(&self.node.clock, || self.barrier(RangeId::FIRST)).await
+        with_patience(&self.node.clock, || self.barrier(RangeId::FIRST, None)).await
     }
 
     /// Proposes an entry once.

@@ -17,6 +17,8 @@ mod at_once;
 mod endings;
 mod task_set;
 pub(crate) mod tasks;
+#[cfg(test)]
+mod tests;
 mod timestamps;
 
 use std::{
@@ -27,7 +29,7 @@ use std::{
     sync::atomic::{AtomicU64, Ordering::SeqCst},
 };
 
-use api::{Completion, Principal, Proposal, completion};
+use api::{CallerTerm, Completion, Principal, Proposal, completion};
 use bytes::Bytes;
 use core_types::{Error, ErrorKind, is_injected};
 use runtime::sync::Mutex;
@@ -38,10 +40,12 @@ use crate::{
     formats::{
         calls::{Answer, MetadataUse},
         entry::{Entry, Stamp, Verdict},
+        range_slots::RangeSlots,
+        records::RangeId,
     },
     group_link::GroupLink,
     leader::timestamps::{TimestampService, TimestampState},
-    local_leader::{Issued, deposed},
+    local_leader::{Issued, TimestampRequest, deposed},
     replica::Replica,
     settings::InjectedKvBug,
 };
@@ -115,17 +119,19 @@ impl Leader {
         }
     }
 
-    /// Fails if another leader has taken over before this call. Afterwards, the replica has all entries of that time.
-    pub(crate) async fn confirm(&self, epoch: u64) -> Result<(), Error> {
+    /// Fails if another leader has taken over before `caller` sent its call, or else before now. Afterwards, the replica has
+    /// all entries of that time.
+    pub(crate) async fn confirm(&self, epoch: u64, caller: Option<CallerTerm>) -> Result<(), Error> {
         if is_injected!(self.link.node.settings.injected_bug, InjectedKvBug::TrustLeadership) {
             return Ok(());
         }
-        self.link.barrier(self.replica.id).await.map_err(|cause| Error::busy(cause.message))?;
+        self.link.barrier(self.replica.id, caller).await.map_err(|cause| Error::busy(cause.message))?;
         if self.holds(epoch) { Ok(()) } else { Err(deposed()) }
     }
 
-    /// Returns the index at which a replica has all commits whose timestamps were issued before this call.
-    pub(crate) async fn read_index(&self, epoch: u64) -> Result<u64, Error> {
+    /// Returns the index at which a replica has all commits whose timestamps were issued before `caller` sent its call,
+    /// or else before now.
+    pub(crate) async fn read_index(&self, epoch: u64, caller: Option<CallerTerm>) -> Result<u64, Error> {
         debug_assert!(epoch > 0, "a leader takes over before it answers readers");
         let later = self.marks.lock().next;
         loop {
@@ -135,7 +141,7 @@ impl Leader {
             }
             removed.await;
         }
-        self.confirm(epoch).await.map(|()| self.replica.index())
+        self.confirm(epoch, caller).await.map(|()| self.replica.index())
     }
 
     /// Returns whether this node knows, from a lease or as the only voter, that it still leads in `epoch`.
@@ -157,14 +163,8 @@ impl Leader {
         })
     }
 
-    /// Gives an entry a timestamp, and proposes it. `issue` gets the number of timestamps, and whether one is for a change
-    /// of metadata. An entry whose checks of metadata are too old is `Aborted` without being proposed.
-    pub(crate) async fn stamp<F: Future<Output = Result<Issued, Error>>>(
-        &self,
-        proposal: Proposal,
-        metadata: MetadataUse,
-        issue: impl Fn(u32, bool) -> F,
-    ) -> Result<Verdict, Error> {
+    /// Gives an entry a timestamp, and proposes it. An entry whose checks of metadata are too old is `Aborted` without being proposed.
+    pub(crate) async fn stamp(&self, proposal: Proposal, metadata: MetadataUse) -> Result<Verdict, Error> {
         let epoch = self.epoch().await?;
         let is_unmarked =
             is_injected!(self.link.node.settings.injected_bug, InjectedKvBug::MarkAfterTimestamp);
@@ -172,7 +172,7 @@ impl Leader {
         let verdict = loop {
             let (completion, applied) = completion();
             self.unstamped.lock().push(Unstamped { epoch, proposal: proposal.clone(), metadata, completion });
-            self.propose_unstamped(&issue).await;
+            self.propose_unstamped().await;
             mark.get_or_insert_with(|| self.mark());
             match applied.await.map(|result| Verdict::decode(&result)) {
                 Ok(Verdict::Late) => {}
@@ -203,17 +203,16 @@ impl Leader {
     }
 
     /// Proposes all entries that wait, with timestamps from one request.
-    async fn propose_unstamped<F: Future<Output = Result<Issued, Error>>>(
-        &self,
-        issue: &impl Fn(u32, bool) -> F,
-    ) {
+    async fn propose_unstamped(&self) {
         let _turn = self.stamp_turn.lock().await;
         let batch = mem::take(&mut *self.unstamped.lock());
         if batch.is_empty() {
             return;
         }
         let changes_metadata = batch.iter().any(|entry| entry.metadata == MetadataUse::Changes);
-        let issued = issue(batch.len() as u32, changes_metadata).await;
+        let ranges = batch.iter().fold(RangeSlots::default(), |all, it| all | self.ranges_of(&it.proposal));
+        let issued =
+            self.issue(TimestampRequest { count: batch.len() as u32, ranges, changes_metadata }).await;
         for (number, unstamped) in (0..).zip(batch) {
             match &issued {
                 Ok(issued) => self.propose_stamped(unstamped, issued, number),
@@ -222,6 +221,19 @@ impl Leader {
                     unstamped.completion.complete(Err(cause));
                 }
             }
+        }
+    }
+
+    /// Returns the ranges that an entry changes at its timestamp, for a [`TimestampRequest`].
+    fn ranges_of(&self, proposal: &Proposal) -> RangeSlots {
+        if self.replica.id == RangeId::FIRST {
+            return RangeSlots::default();
+        }
+        let own = RangeSlots::of(&[self.replica.id]);
+        match Entry::decode(&proposal.entry) {
+            Ok(Entry::Commit(decision)) => own | self.link.node.participants_of(&decision),
+            // Replicas refuse an entry that does not decode.
+            _ => own,
         }
     }
 

@@ -17,7 +17,7 @@
 //! | `uncommitted` | the changes and checks of a running transaction |
 //! | `locks` | the leader's table of locks |
 //! | `transaction` | what a caller uses |
-//! | `reads` | snapshots over all ranges. `ranges.rs` finds the range of a key |
+//! | `reads` | snapshots over all ranges. `ranges.rs` finds the range of a key, and `range_changes.rs` spares questions to its leader |
 //! | `commit` | the coordinator of each commit, with two phases for several ranges |
 //! | `leader` | timestamps, and the end of prepared parts |
 //! | `split` | chooses and runs splits |
@@ -47,6 +47,7 @@ mod local_leader;
 mod local_node;
 mod locks;
 mod machine;
+mod range_changes;
 mod ranges;
 mod reads;
 mod replica;

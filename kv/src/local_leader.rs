@@ -9,11 +9,24 @@ use api::{CompletionFuture, Proposal};
 use bytes::Bytes;
 use core_types::Error;
 
-use crate::formats::calls::{Answer, MetadataUse};
+use crate::formats::{
+    calls::{Answer, MetadataUse},
+    range_slots::RangeSlots,
+};
 
 /// Returns the error of a leader whose epoch has ended.
 pub(crate) fn deposed() -> Error {
     Error::busy("another node has begun to lead the range")
+}
+
+/// Describes the entries for which a leader needs consecutive timestamps.
+#[derive(Clone, Copy)]
+pub(crate) struct TimestampRequest {
+    pub(crate) count: u32,
+    /// The ranges that these entries change. Entries of the first range name none, because every node applies them.
+    pub(crate) ranges: RangeSlots,
+    /// Only an entry of the first range can change metadata.
+    pub(crate) changes_metadata: bool,
 }
 
 /// Describes consecutive timestamps that the timestamp service has issued.
@@ -41,7 +54,7 @@ pub(crate) trait LocalLeader: Send + Sync {
     fn snapshot_at_once(&self) -> Option<Answer>;
 
     /// Issues timestamps for another range.
-    fn issue_at_once(&self, count: u32, announcement: Announcement) -> Option<Issued>;
+    fn issue_at_once(&self, request: TimestampRequest, announcement: Announcement) -> Option<Issued>;
 
     /// Returns the highest timestamp up to `latest` that no entry in flight reaches, and the index with all commits up to it.
     /// `latest` must have been issued before the call.

@@ -17,8 +17,13 @@ use runtime::{
 use tokio::sync::{Notify, Semaphore};
 
 use crate::{
-    formats::records::{RangeId, SESSION_BITS, TransactionId},
+    formats::{
+        entry::Commit,
+        range_slots::RangeSlots,
+        records::{RangeId, SESSION_BITS, TransactionId},
+    },
     locks::{node_locks::NodeLocks, report::LockReport},
+    range_changes::RangeChanges,
     replica::Replica,
     settings::{InjectedKvBug, Settings},
     timestamp_ages::TimestampAges,
@@ -64,6 +69,7 @@ pub(crate) struct LocalNode {
     pub(crate) running_commits: Arc<()>,
     /// No change of [metadata](crate::SplitSettings::metadata_end) that this node has applied or stamped is later.
     pub(crate) metadata_changed_at: AtomicU64,
+    pub(crate) range_changes: RangeChanges,
     pub(crate) locks: Arc<NodeLocks>,
     pub(crate) lock_report: LockReport,
     pub(crate) lock_requests: Semaphore,
@@ -91,6 +97,7 @@ impl LocalNode {
             advance_turn: Default::default(),
             running_commits: Arc::default(),
             metadata_changed_at: AtomicU64::new(0),
+            range_changes: RangeChanges::new(),
             lock_report: LockReport::default(),
             lock_requests: Semaphore::new(MAX_LOCK_REQUESTS),
             timestamp_ages: Mutex::default(),
@@ -156,6 +163,14 @@ impl LocalNode {
 
     pub(crate) fn hear_of(&self, timestamp: u64) {
         self.latest_heard.fetch_max(timestamp, Ordering::SeqCst);
+    }
+
+    /// Returns the other ranges that a decision changes.
+    pub(crate) fn participants_of(&self, decision: &Commit<'_>) -> RangeSlots {
+        if is_injected!(self.settings.injected_bug, InjectedKvBug::ForgetParticipants) {
+            return RangeSlots::default();
+        }
+        RangeSlots::of(&decision.participants)
     }
 
     /// Returns the timestamp of the oldest pinned snapshot, or `u64::MAX` if none is pinned. Only the leader of the first range

@@ -27,6 +27,7 @@ use crate::{
     error::KvError,
     formats::{
         entry::{Commit, Entry, Load, Stamp, Verdict},
+        range_slots::RangeSlots,
         records::{
             AttemptEvent, AttemptId, Authority, Decision, HistoryRecord, KeyChange, PrefixState, Progress,
             RELEASED, RangeId, current_end, current_key, prefix_key,
@@ -230,6 +231,9 @@ impl KvMachine {
             || own.as_ref().is_some_and(|own| own.writes_below(metadata_end))
         {
             self.node.metadata_changed_at.fetch_max(timestamp, SeqCst);
+        }
+        if self.is_first {
+            self.node.range_changes.record(self.node.participants_of(commit), timestamp);
         }
         self.replica.publish(update);
         // Otherwise the coordinator releases the locks, when it knows the outcome.
@@ -455,6 +459,8 @@ impl StateMachine for KvMachine {
         // A reader that sees the new state must not take it for the old version of the metadata.
         if self.is_first {
             self.node.metadata_changed_at.store(u64::MAX, SeqCst);
+            // The new state may skip decisions. They must be recorded before a reader finds their timestamps.
+            self.node.range_changes.record(RangeSlots::ALL, Replica::stored_progress(&*state)?.newest);
         }
         self.replica.restore(state, &self.node.settings)?;
         self.stored_progress = self.replica.progress();

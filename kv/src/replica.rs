@@ -322,6 +322,17 @@ impl Replica {
         }
     }
 
+    /// Lets this replica serve readers up to `until`, if it has all commits up to `since`. The range must not change between them.
+    pub(crate) fn skip_unchanged(&self, since: u64, until: u64) {
+        let state = self.read();
+
+        // The end of a prepared part has no new timestamp, so this replica may have missed it. The deciding range
+        // forgets the outcome after some time, and readers with later snapshots would then ignore the part.
+        if state.resident.prepared.is_empty() && self.readable_until() >= since {
+            self.readable_until.fetch_max(until, SeqCst);
+        }
+    }
+
     pub(crate) fn is_leader(&self) -> bool {
         self.is_leader.load(SeqCst)
     }
@@ -664,10 +675,14 @@ impl Replica {
         }
     }
 
+    pub(crate) fn stored_progress(store: &dyn StateStore) -> Result<Progress, Error> {
+        let stored = store.get(PROGRESS_KEY, ReadTier::Disk)?;
+        Ok(stored.map(|record| Progress::decode(&record)).transpose()?.unwrap_or_default())
+    }
+
     /// Replaces the whole state by `store`, and reads the window and the resident records back from it.
     pub(crate) fn restore(&self, store: Arc<dyn StateStore>, settings: &Settings) -> Result<(), Error> {
-        let stored = store.get(PROGRESS_KEY, ReadTier::Disk)?;
-        let progress = stored.map(|record| Progress::decode(&record)).transpose()?.unwrap_or_default();
+        let progress = Replica::stored_progress(&*store)?;
         let mut window = ConflictWindow::new(self.id, progress.window_start, settings.window_changes);
         if !is_injected!(settings.injected_bug, InjectedKvBug::LoseWindow) {
             let from = history_key(progress.window_start.saturating_add(1), 0);

@@ -72,6 +72,8 @@ pub enum InjectedKvBug {
     SplitOverPrepared,
     /// A leader stamps a commit although the metadata has changed since its checks.
     IgnoreMetadata,
+    /// A commit counts as a change only of the range that decides it.
+    ForgetParticipants,
     /// The intents of a large transaction lock no keys.
     LeaveIntentsUnlocked,
     /// A reader ignores a transaction whose decision is pending.

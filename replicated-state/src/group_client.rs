@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use api::{
-    Action, Authorizer, CallHandler, Catalog, Cluster, Completion, Permit, Principal, Proposal, RaftStatus,
-    RangeStore, Resource, ResourceName, StateMachines, Store,
+    Action, Authorizer, CallHandler, CallerTerm, Catalog, Cluster, Completion, Permit, Principal, Proposal,
+    RaftStatus, RangeStore, Resource, ResourceName, StateMachines, Store,
 };
 use bytes::Bytes;
 use core_types::{Error, GroupId};
@@ -50,6 +50,14 @@ impl GroupClient {
     pub fn barrier(&self, principal: &Principal, completion: Completion<()>) {
         match self.authorize(principal, Action::Read) {
             Ok(permit) => self.state_machines.barrier(permit, self.group, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    /// Lets the leader confirm a call of another node; see [`StateMachines::barrier_for_call`].
+    pub fn barrier_for_call(&self, caller: CallerTerm, completion: Completion<()>) {
+        match self.authorize(&Principal::Node, Action::Read) {
+            Ok(permit) => self.state_machines.barrier_for_call(permit, self.group, caller, completion),
             Err(cause) => completion.complete(Err(cause)),
         }
     }

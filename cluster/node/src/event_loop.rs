@@ -27,7 +27,7 @@ use std::{
     time::Duration,
 };
 
-use api::{CATALOG_GROUP, Completion, ReplicaSet};
+use api::{CATALOG_GROUP, CallerTerm, Completion, ReplicaSet};
 use bytes::Bytes;
 use core_types::{Error, GroupId, Lsn, MemoryReservation, NodeId};
 use logs::{LogsEvent, NodeRole, Partitions};
@@ -74,8 +74,9 @@ pub(crate) enum Event {
         completion: Completion<Bytes>,
         reservation: MemoryReservation,
     },
-    /// A request for a barrier, which completes when a local read of the state machine is linearizable.
-    Barrier { group: GroupId, completion: Completion<()> },
+    /// A request for a barrier, which completes when a local read of the state machine is linearizable. With a `caller`,
+    /// it is a [barrier for that call](api::StateMachines::barrier_for_call).
+    Barrier { group: GroupId, caller: Option<CallerTerm>, completion: Completion<()> },
     /// A notification for the state machine on the group's leader.
     NotifyLeader { group: GroupId, note: Bytes, completion: Completion<Bytes> },
     /// Records of a group are durable. `lsn` is the LSN of the last record.
@@ -378,11 +379,12 @@ impl EventLoop {
                 }
                 Some(group)
             }
-            Event::Barrier { group, completion } => {
+            Event::Barrier { group, caller, completion } => {
                 let group = find_replica(&self.groups, group);
-                match self.groups.get_mut(&group) {
-                    Some(replica) => replica.barrier(completion),
-                    None => completion.complete(Err(no_state_machine(group))),
+                match (self.groups.get_mut(&group), caller) {
+                    (Some(replica), Some(caller)) => replica.barrier_for_call(caller, completion),
+                    (Some(replica), None) => replica.barrier(completion),
+                    (None, _) => completion.complete(Err(no_state_machine(group))),
                 }
                 Some(group)
             }

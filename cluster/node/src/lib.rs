@@ -228,7 +228,7 @@ impl Node {
         // before.
         for group in groups {
             let (completion, ready) = api::completion();
-            node.node_core.context.post(Event::Barrier { group, completion });
+            node.node_core.context.post(Event::Barrier { group, caller: None, completion });
             ready.block()?;
         }
         let (completion, partitions) = api::completion();

@@ -3,8 +3,8 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use api::{
-    Action, CATALOG_GROUP, CallHandler, Completion, Permit, Proposal, RaftStatus, RangeStore, Resource,
-    on_completion,
+    Action, CATALOG_GROUP, CallHandler, CallerTerm, Completion, Permit, Proposal, RaftStatus, RangeStore,
+    Resource, on_completion,
 };
 use bytes::Bytes;
 use catalog::{CatalogCommand, decode_result};
@@ -51,13 +51,17 @@ impl StateMachinesHandle {
 
     /// Begins a barrier whose permit was already checked.
     pub(crate) fn barrier_unchecked(&self, group: GroupId, completion: Completion<()>) {
+        self.begin_barrier(group, None, completion);
+    }
+
+    fn begin_barrier(&self, group: GroupId, caller: Option<CallerTerm>, completion: Completion<()>) {
         match self.context.group(group) {
             Err(cause) => completion.complete(Err(cause)),
             Ok(group) if self.can_read_locally(&group) => completion.complete(Ok(())),
             Ok(group) if self.is_disk_full() && group.stalled.load(Ordering::Acquire) => {
                 completion.complete(Err(disk_full()));
             }
-            Ok(_) => self.context.post(Event::Barrier { group, completion }),
+            Ok(_) => self.context.post(Event::Barrier { group, caller, completion }),
         }
     }
 
@@ -132,6 +136,19 @@ impl api::StateMachines for StateMachinesHandle {
     fn barrier(&self, permit: Permit, group: GroupId, completion: Completion<()>) {
         match permit.check(Action::Read, Resource::StateMachine(group)) {
             Ok(()) => self.barrier_unchecked(group, completion),
+            Err(cause) => completion.complete(Err(cause)),
+        }
+    }
+
+    fn barrier_for_call(
+        &self,
+        permit: Permit,
+        group: GroupId,
+        caller: CallerTerm,
+        completion: Completion<()>,
+    ) {
+        match permit.check(Action::Read, Resource::StateMachine(group)) {
+            Ok(()) => self.begin_barrier(group, Some(caller), completion),
             Err(cause) => completion.complete(Err(cause)),
         }
     }

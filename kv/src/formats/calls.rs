@@ -1,19 +1,25 @@
 //! Defines the requests that a node makes to the leader of a range.
 
+use api::CallerTerm;
 use bytes::Bytes;
-use core_types::{DecodeError, Decoder, Encoder};
+use core_types::{DecodeError, Decoder, Encoder, NodeId};
+
+use crate::formats::range_slots::RangeSlots;
 
 const WHAT: &str = "call";
 
+/// A request to a leader. For the first three, the leader must confirm that it still leads, which the caller's term makes cheap.
+/// Nodes send that term from [`api::Feature::CallerTerms`] on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Call {
-    /// Asks the first range for a timestamp that covers all acknowledged commits. The answer also has the index for it.
-    Snapshot,
-    /// Asks the first range for this number of new timestamps. The answer has the first one. Its content is the timestamp of the
-    /// last change of metadata before them.
-    Timestamps(u32),
+    /// Asks the first range for a timestamp that covers all acknowledged commits. The answer also has the index for it. Its
+    /// content is a copy of the leader's [`RangeChanges`](crate::range_changes::RangeChanges).
+    Snapshot(Option<CallerTerm>),
+    /// Asks the first range for `count` new timestamps, for entries that change `ranges`. The answer has the first one. Its
+    /// content is the timestamp of the last change of metadata before them. The ranges are sent only with a `caller`.
+    Timestamps { count: u32, ranges: RangeSlots, caller: Option<CallerTerm> },
     /// Asks for the [index](crate::formats::records::Progress::index) that a replica must reach before it serves the sender's snapshots.
-    ReadIndex,
+    ReadIndex(Option<CallerTerm>),
     /// Asks the leader to stamp an entry and to propose it. The answer is the range's newest timestamp and index after it, and its verdict.
     Stamp { entry: Bytes, frees_memory: bool, metadata: MetadataUse },
     /// Asks the leader to propose an entry that needs no timestamp. The answer is its verdict.
@@ -49,12 +55,22 @@ impl Call {
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = Encoder::new();
         match self {
-            Call::Snapshot => out.u8(1),
-            Call::Timestamps(count) => {
+            Call::Snapshot(caller) => {
+                out.u8(1);
+                put_caller(&mut out, *caller);
+            }
+            Call::Timestamps { count, ranges, caller } => {
                 out.u8(2);
                 out.u32(*count);
+                put_caller(&mut out, *caller);
+                if caller.is_some() {
+                    out.u64(ranges.0);
+                }
             }
-            Call::ReadIndex => out.u8(3),
+            Call::ReadIndex(caller) => {
+                out.u8(3);
+                put_caller(&mut out, *caller);
+            }
             Call::Stamp { entry, frees_memory, metadata } => {
                 out.raw(&[4, u8::from(*frees_memory)]);
                 out.bytes(entry);
@@ -90,9 +106,14 @@ impl Call {
         let reader = &mut Decoder::new(request);
         let bytes = |reader: &mut Decoder<'_>| reader.bytes(WHAT).map(|part| request.slice_ref(part));
         let call = match reader.u8(WHAT)? {
-            1 => Call::Snapshot,
-            2 => Call::Timestamps(reader.u32(WHAT)?),
-            3 => Call::ReadIndex,
+            1 => Call::Snapshot(take_caller(reader)?),
+            2 => {
+                let count = reader.u32(WHAT)?;
+                let caller = take_caller(reader)?;
+                let ranges = if caller.is_some() { RangeSlots(reader.u64(WHAT)?) } else { RangeSlots::ALL };
+                Call::Timestamps { count, ranges, caller }
+            }
+            3 => Call::ReadIndex(take_caller(reader)?),
             4 => Call::Stamp {
                 frees_memory: reader.u8(WHAT)? != 0,
                 entry: bytes(reader)?,
@@ -111,6 +132,21 @@ impl Call {
         };
         reader.end(WHAT).map(|()| call)
     }
+}
+
+fn put_caller(out: &mut Encoder, caller: Option<CallerTerm>) {
+    if let Some(CallerTerm { node, term }) = caller {
+        out.u64(node.0);
+        out.u64(term);
+    }
+}
+
+/// Reads the caller's term, unless the call ends here.
+fn take_caller(reader: &mut Decoder<'_>) -> Result<Option<CallerTerm>, DecodeError> {
+    if reader.rest().is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(CallerTerm { node: NodeId(reader.u64(WHAT)?), term: reader.u64(WHAT)? }))
 }
 
 /// The answer to a call. The parts that the call does not ask for are empty.

@@ -10,7 +10,7 @@ use crate::{
         records::RangeId,
     },
     leader::Leader,
-    local_leader::{Announcement, Issued},
+    local_leader::{Announcement, Issued, TimestampRequest},
     reads::{
         query_answers,
         snapshot::{Snapshot, read},
@@ -22,14 +22,19 @@ impl Leader {
     pub(super) async fn answer(&self, call: Call, splitter: &Splitter<'_>) -> Result<Answer, Error> {
         let Leader { link, replica, .. } = self;
         match call {
-            Call::Snapshot => self.timestamps().snapshot().await,
-            Call::Timestamps(count) => self.timestamps().issue(count).await.map(answer_of),
-            Call::ReadIndex => {
-                Ok(Answer { index: self.read_index(self.epoch().await?).await?, ..Answer::default() })
+            Call::Snapshot(caller) => {
+                let Answer { timestamp, index, .. } = self.timestamps().snapshot(caller).await?;
+                Ok(Answer { timestamp, index, ..Answer::of_numbers(link.node.range_changes.copy()) })
+            }
+            Call::Timestamps { count, ranges, caller } => {
+                let request = TimestampRequest { count, ranges, changes_metadata: false };
+                self.timestamps().issue(request, caller).await.map(answer_of)
+            }
+            Call::ReadIndex(caller) => {
+                Ok(Answer { index: self.read_index(self.epoch().await?, caller).await?, ..Answer::default() })
             }
             Call::Stamp { entry, frees_memory, metadata } => {
-                let issue = |count, changes_metadata| self.issue(count, changes_metadata);
-                let verdict = self.stamp(Proposal { frees_memory, ..entry.into() }, metadata, issue).await?;
+                let verdict = self.stamp(Proposal { frees_memory, ..entry.into() }, metadata).await?;
                 Ok(Answer { timestamp: replica.newest(), index: replica.index(), content: verdict.encode() })
             }
             Call::Propose { entry, frees_memory } => Ok(Answer::of(
@@ -51,22 +56,25 @@ impl Leader {
         let replica = self.replica.clone();
         if replica.readable_until() < timestamp {
             let latest = self.link.node.latest().max(timestamp);
-            replica.set_readable(latest, self.read_index(self.epoch().await?).await?);
+            replica.set_readable(latest, self.read_index(self.epoch().await?, None).await?);
         }
         let answer = move |snapshot: Snapshot<'_>| query_answers::answer(snapshot, &replica, &query);
         Ok(Answer::of(read(&self.link, timestamp, answer).await?))
     }
 
-    async fn issue(&self, count: u32, changes_metadata: bool) -> Result<Issued, Error> {
+    /// Gets timestamps from the service. The entries must be marked already.
+    pub(super) async fn issue(&self, request: TimestampRequest) -> Result<Issued, Error> {
         if self.replica.id == RangeId::FIRST {
-            return self.timestamps().issue_own(count, changes_metadata).await;
+            return self.timestamps().issue_own(request).await;
         }
         let service = self.link.local_leader(&self.link.node.replica);
-        if let Some(issued) = service.and_then(|it| it.issue_at_once(count, Announcement::AtOnce)) {
+        if let Some(issued) = service.and_then(|it| it.issue_at_once(request, Announcement::AtOnce)) {
             return Ok(issued);
         }
 
-        let answer = self.link.call(RangeId::FIRST, Call::Timestamps(count)).await?;
+        let TimestampRequest { count, ranges, .. } = request;
+        let caller = self.link.caller_term(RangeId::FIRST);
+        let answer = self.link.call(RangeId::FIRST, Call::Timestamps { count, ranges, caller }).await?;
         let [metadata_changed_at] = answer.numbers()?;
         Ok(Issued { first: answer.timestamp, metadata_changed_at })
     }

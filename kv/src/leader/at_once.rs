@@ -12,10 +12,11 @@ use runtime::{panics::critical, sync::Mutex};
 use crate::{
     formats::{
         calls::{Answer, MetadataUse},
+        range_slots::RangeSlots,
         records::RangeId,
     },
     leader::{Leader, Unstamped},
-    local_leader::{Announcement, Issued, LocalLeader},
+    local_leader::{Announcement, Issued, LocalLeader, TimestampRequest},
 };
 
 /// An entry that has its timestamp, and is not applied yet.
@@ -56,8 +57,8 @@ impl LocalLeader for Leader {
         self.timestamps().snapshot_at_once()
     }
 
-    fn issue_at_once(&self, count: u32, announcement: Announcement) -> Option<Issued> {
-        self.timestamps().issue_at_once(count, announcement)
+    fn issue_at_once(&self, request: TimestampRequest, announcement: Announcement) -> Option<Issued> {
+        self.timestamps().issue_at_once(request, announcement)
     }
 
     fn read_index_at_once(&self, latest: u64) -> Option<Answer> {
@@ -72,6 +73,15 @@ impl LocalLeader for Leader {
     ) -> Option<CompletionFuture<Bytes>> {
         let epoch = Some(self.epoch.load(SeqCst)).filter(|epoch| self.holds(*epoch))?;
         let service = self.link.local_leader(&self.link.node.replica)?;
+        let ranges = match announcement {
+            // Such an entry has no participants, so it need not be decoded.
+            Announcement::WithEntry if self.replica.id != RangeId::FIRST => {
+                RangeSlots::of(&[self.replica.id])
+            }
+            _ => self.ranges_of(proposal),
+        };
+        let request =
+            TimestampRequest { count: 1, ranges, changes_metadata: metadata == MetadataUse::Changes };
         let _turn = self.stamp_turn.try_lock().ok()?;
         let (caller, verdict) = completion();
 
@@ -80,10 +90,8 @@ impl LocalLeader for Leader {
             // The mark comes before the timestamp, or a reader with a later one could miss the entry.
             let mark = self.mark();
             let issued = match self.replica.id {
-                RangeId::FIRST => {
-                    self.timestamps().issue_own_at_once(epoch, metadata == MetadataUse::Changes)
-                }
-                _ => service.issue_at_once(1, announcement),
+                RangeId::FIRST => self.timestamps().issue_own_at_once(epoch, request),
+                _ => service.issue_at_once(request, announcement),
             };
             let Some(issued) = issued else {
                 self.end_stamp(epoch, Some(mark), None);

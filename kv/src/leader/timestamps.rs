@@ -5,6 +5,7 @@
 
 use std::sync::atomic::Ordering::SeqCst;
 
+use api::CallerTerm;
 use core_types::Error;
 use runtime::sync::Mutex;
 
@@ -12,10 +13,11 @@ use crate::{
     formats::{
         calls::Answer,
         entry::Entry,
+        range_slots::RangeSlots,
         records::{Authority, RangeId},
     },
     leader::Leader,
-    local_leader::{Announcement, Issued, deposed},
+    local_leader::{Announcement, Issued, TimestampRequest, deposed},
 };
 
 /// Distance by which the bound is ahead of the timestamps when it is raised, in microseconds.
@@ -42,6 +44,7 @@ impl TimestampService<'_> {
         if last.0 < epoch {
             let bound = self.bound(epoch)?;
             *last = (epoch, last.1.max(bound));
+            node.range_changes.record(RangeSlots::ALL, bound);
             node.hear_of(bound);
         }
         Ok(epoch)
@@ -53,12 +56,27 @@ impl TimestampService<'_> {
         if authority.epoch == epoch { Ok(authority.bound) } else { Err(deposed()) }
     }
 
+    /// Returns a timestamp up to which neither `epoch` nor a later one will issue any more, or 0 if `epoch` has ended.
+    fn issued_until(&self, epoch: u64) -> u64 {
+        // The epoch is checked last, so that `newest` is no commit of a later one.
+        let newest = self.leader.replica.newest();
+        let (last_epoch, last) = *self.leader.timestamps.last.lock();
+        match self.bound(epoch) {
+            Ok(bound) if last_epoch == epoch => last.min(bound).max(newest),
+            _ => 0,
+        }
+    }
+
     /// Returns a timestamp that covers all acknowledged commits, with the index of the first range for it.
-    pub(crate) async fn snapshot(&self) -> Result<Answer, Error> {
+    pub(crate) async fn snapshot(&self, caller: Option<CallerTerm>) -> Result<Answer, Error> {
         let epoch = self.epoch().await?;
         let latest = self.leader.link.node.latest();
-        self.leader.read_index(epoch).await?;
-        Ok(self.snapshot_from(latest))
+
+        // The caller's term says nothing about the time since its call. Meanwhile, this node may have heard of a
+        // timestamp of a later epoch, whose commits its replica lacks. Only a round of its own excludes that.
+        let caller = caller.filter(|_| latest <= self.issued_until(epoch));
+        self.leader.read_index(epoch, caller).await?;
+        Ok(self.snapshot_from(epoch, latest))
     }
 
     /// Works like [`TimestampService::snapshot`]. Returns `None` if that would wait, or would be the first of its epoch.
@@ -66,35 +84,41 @@ impl TimestampService<'_> {
         let epoch = self.leader.timestamps.last.lock().0;
         let latest = self.leader.link.node.latest();
         self.leader.read_index_until(epoch, latest).filter(|readable| readable.timestamp == latest)?;
-        Some(self.snapshot_from(latest))
+        Some(self.snapshot_from(epoch, latest))
     }
 
-    fn snapshot_from(&self, latest: u64) -> Answer {
+    /// Makes the snapshot. No entry of the first range up to `latest` may be in flight.
+    fn snapshot_from(&self, epoch: u64, latest: u64) -> Answer {
         let replica = &self.leader.replica;
         let timestamp = latest.max(replica.newest());
+        self.leader.link.node.range_changes.complete(timestamp.min(self.issued_until(epoch)));
         Answer { timestamp, index: replica.index(), ..Answer::default() }
     }
 
-    /// Returns `count` timestamps for the first range. They need no bound, because a takeover makes them void.
-    pub(crate) async fn issue_own(&self, count: u32, changes_metadata: bool) -> Result<Issued, Error> {
+    /// Returns timestamps for the first range. They need no bound, because a takeover makes them void.
+    pub(crate) async fn issue_own(&self, request: TimestampRequest) -> Result<Issued, Error> {
         self.epoch().await?;
-        self.take(count, u64::MAX, changes_metadata).map_err(|_| Error::bug("there are no more timestamps"))
+        self.take(request, u64::MAX).map_err(|_| Error::bug("there are no more timestamps"))
     }
 
-    /// Works like [`TimestampService::issue_own`] for one timestamp. Returns `None` if it would be the first of `epoch`.
-    pub(crate) fn issue_own_at_once(&self, epoch: u64, changes_metadata: bool) -> Option<Issued> {
+    /// Works like [`TimestampService::issue_own`]. Returns `None` if these would be the first of `epoch`.
+    pub(crate) fn issue_own_at_once(&self, epoch: u64, request: TimestampRequest) -> Option<Issued> {
         let has_begun = self.leader.timestamps.last.lock().0 == epoch;
-        has_begun.then(|| self.take(1, u64::MAX, changes_metadata).ok())?
+        has_begun.then(|| self.take(request, u64::MAX).ok())?
     }
 
-    /// Returns `count` timestamps for another range.
-    pub(crate) async fn issue(&self, count: u32) -> Result<Issued, Error> {
+    /// Returns timestamps for another range.
+    pub(crate) async fn issue(
+        &self,
+        request: TimestampRequest,
+        caller: Option<CallerTerm>,
+    ) -> Result<Issued, Error> {
         let epoch = self.epoch().await?;
-        self.leader.confirm(epoch).await?;
+        self.leader.confirm(epoch, caller).await?;
         let mut proposed = self.leader.timestamps.bound_turn.lock().await;
         loop {
             let authority = Authority { epoch, bound: self.bound(epoch)? };
-            match self.issue_within(authority, count, Announcement::AtOnce, &mut proposed) {
+            match self.issue_within(authority, request, Announcement::AtOnce, &mut proposed) {
                 Ok(issued) => return Ok(issued),
                 Err(needed) => {
                     self.leader
@@ -106,26 +130,30 @@ impl TimestampService<'_> {
     }
 
     /// Works like [`TimestampService::issue`]. Returns `None` if that would wait, or would be the first of its epoch.
-    pub(crate) fn issue_at_once(&self, count: u32, announcement: Announcement) -> Option<Issued> {
+    pub(crate) fn issue_at_once(
+        &self,
+        request: TimestampRequest,
+        announcement: Announcement,
+    ) -> Option<Issued> {
         let epoch = self.leader.timestamps.last.lock().0;
         if !self.leader.is_confirmed(epoch) {
             return None;
         }
         let mut proposed = self.leader.timestamps.bound_turn.try_lock().ok()?;
         let authority = Authority { epoch, bound: self.bound(epoch).ok()? };
-        self.issue_within(authority, count, announcement, &mut proposed).ok()
+        self.issue_within(authority, request, announcement, &mut proposed).ok()
     }
 
     /// Works like [`TimestampService::take`], and proposes a higher bound before it is needed.
     fn issue_within(
         &self,
         authority: Authority,
-        count: u32,
+        request: TimestampRequest,
         announcement: Announcement,
         proposed: &mut u64,
     ) -> Result<Issued, u64> {
-        let issued = self.take(count, authority.bound, false)?;
-        let last = issued.first + u64::from(count.max(1)) - 1;
+        let issued = self.take(request, authority.bound)?;
+        let last = issued.first + u64::from(request.count.max(1)) - 1;
         assert!(last <= authority.bound, "the next leader begins at the bound");
         if announcement == Announcement::AtOnce {
             self.leader.link.node.hear_of(last);
@@ -140,8 +168,9 @@ impl TimestampService<'_> {
         Ok(issued)
     }
 
-    /// Returns `count` new timestamps. If they would exceed `bound`, returns the last one as the error.
-    fn take(&self, count: u32, bound: u64, changes_metadata: bool) -> Result<Issued, u64> {
+    /// Returns new timestamps. If they would exceed `bound`, returns the last one as the error.
+    fn take(&self, request: TimestampRequest, bound: u64) -> Result<Issued, u64> {
+        let TimestampRequest { count, ranges, changes_metadata } = request;
         let mut last = self.leader.timestamps.last.lock();
         let node = &self.leader.link.node;
         let first = node.time_us().max(last.1 + 1).max(node.replica.newest() + 1);
@@ -150,6 +179,7 @@ impl TimestampService<'_> {
             return Err(end);
         }
         last.1 = end;
+        node.range_changes.record(ranges, end);
         let metadata_changed_at =
             node.metadata_changed_at.fetch_max(if changes_metadata { end } else { 0 }, SeqCst);
         Ok(Issued { first, metadata_changed_at })

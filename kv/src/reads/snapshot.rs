@@ -109,7 +109,8 @@ impl<'a> Snapshot<'a> {
                 return Ok(value);
             }
         }
-        self.versions(replica).get(key, self.is_for_update)
+        let versions = self.versions(replica);
+        if self.is_for_update { versions.get_for_update(key) } else { versions.get(key) }
     }
 
     pub(crate) fn scan_in(

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::{ReadTier, StateIterator};
+use api::{ReadError, ReadTier, StateIterator};
 use bytes::{Buf, Bytes};
 use core_types::ScanDirection;
 
@@ -24,12 +24,23 @@ pub(crate) struct Versions {
 }
 
 impl Versions {
-    /// Returns the value of a key. `is_for_update` says that the reader will probably write that key.
-    pub(crate) fn get(self, key: &[u8], is_for_update: bool) -> Result<Option<Bytes>, KvError> {
+    pub(crate) fn get(self, key: &[u8]) -> Result<Option<Bytes>, KvError> {
+        self.get_with(key, Replica::get)
+    }
+
+    /// Works like [`Versions::get`], for a key that the reader will probably write.
+    pub(crate) fn get_for_update(self, key: &[u8]) -> Result<Option<Bytes>, KvError> {
+        self.get_with(key, Replica::get_ahead)
+    }
+
+    fn get_with(
+        self,
+        key: &[u8],
+        read: impl FnOnce(&Replica, &[u8], ReadTier) -> Result<Option<Bytes>, ReadError>,
+    ) -> Result<Option<Bytes>, KvError> {
         if key.len() > MAX_KEY_BYTES {
             return Ok(None);
         }
-        let read = if is_for_update { Replica::get_ahead } else { Replica::get };
         let current = read(&self.replica, &current_key(key), self.tier)?;
         self.replica.confirm(self.timestamp)?;
         current.map_or(Ok(None), |current| self.visible_value(key, current))

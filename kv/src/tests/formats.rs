@@ -1,13 +1,17 @@
 //! Fixes the formats of entries and records, and feeds the state machine with damaged input.
 
+use api::CallerTerm;
 use bytes::Bytes;
+use core_types::NodeId;
 use runtime::Entropy;
 
 use super::cluster::{Group, TestCluster};
 use crate::{
     LockMode,
     formats::{
+        calls::Call,
         entry::{Collect, Commit, Entry, Load, Span, Stamp, Verdict},
+        range_slots::RangeSlots,
         records::{AttemptId, Authority, QueuePosition, RangeId},
     },
     locks::notes::{LockNote, LockRequest},
@@ -282,5 +286,24 @@ fn damaged_entries_and_notifications_do_no_harm() {
         }
         group.restart(0);
         group.settle();
+    }
+}
+
+#[test]
+fn calls_without_a_term_have_the_format_of_version_4() {
+    let caller = Some(CallerTerm { node: NodeId(2), term: 3 });
+    for (call, expected) in [
+        (Call::Snapshot(None), "01"),
+        (Call::Timestamps { count: 5, ranges: RangeSlots::ALL, caller: None }, "0205000000"),
+        (Call::ReadIndex(None), "03"),
+        (Call::Snapshot(caller), "0102000000000000000300000000000000"),
+        (
+            Call::Timestamps { count: 5, ranges: RangeSlots::of(&[RangeId(1), RangeId(66)]), caller },
+            "0205000000020000000000000003000000000000000600000000000000",
+        ),
+        (Call::ReadIndex(caller), "0302000000000000000300000000000000"),
+    ] {
+        assert_eq!(hex(&call.encode()), expected);
+        assert_eq!(Call::decode(&call.encode()), Ok(call));
     }
 }

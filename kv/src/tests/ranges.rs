@@ -11,8 +11,10 @@ use crate::{
     commit::attempt::Attempt,
     formats::{
         entry::{Collect, Commit, Entry, Import, Load, Span, Split, Stamp, Verdict},
+        range_slots::RangeSlots,
         records::{AttemptId, RangeId, Version, current_key},
     },
+    range_changes::RangeChanges,
     reads::{fetcher::Fetcher, snapshot::Snapshot},
     testing::store_of,
 };
@@ -165,6 +167,75 @@ fn a_reader_needs_the_permission_of_each_range_that_it_reads() {
     assert_eq!(replicas.snapshot(5).get(b"b"), Err(KvError::WouldBlock));
     replicas.store.node.replica.set_readable(5, 0);
     assert_eq!([b"b", b"y"].map(|key| replicas.snapshot(5).get(key)), [Ok(None), Err(KvError::WouldBlock)]);
+}
+
+/// Gives the replicas a snapshot at `timestamp` whose table has `changed_at` for the second range, and reads `z` without a leader.
+fn read_after_snapshot(replicas: &Replicas, timestamp: u64, changed_at: u64) -> Result<bool, KvError> {
+    let table = RangeChanges::new();
+    table.record(RangeSlots::of(&[SECOND]), changed_at);
+    table.complete(timestamp);
+    replicas.store.node.range_changes.merge(table.copy());
+    replicas.store.node.replica.set_readable(timestamp, 0);
+    Ok(replicas.snapshot(timestamp).get(b"z")?.is_some())
+}
+
+#[test]
+fn a_reader_asks_no_leader_while_its_replica_has_the_last_change_of_the_range() {
+    let mut replicas = Replicas::new();
+    assert_eq!(read_after_snapshot(&replicas, 5, 1), Ok(false));
+    replicas.store.node.replica.set_readable(6, 0);
+    assert_eq!(replicas.snapshot(6).get(b"z"), Err(KvError::WouldBlock), "the table ends before this reader");
+
+    assert_eq!(read_after_snapshot(&replicas, 12, 10), Err(KvError::WouldBlock));
+    let commit = Entry::Commit(writing(ATTEMPT, &[b"z"])).encode();
+    assert_eq!(replicas.apply_at(SECOND, 10, &commit), Verdict::Done);
+    assert_eq!(read_after_snapshot(&replicas, 12, 10), Ok(true));
+}
+
+#[test]
+fn a_decision_of_the_first_range_counts_as_a_change_of_its_participants() {
+    let mut replicas = Replicas::new();
+    let Attempt { prepares, decision, .. } =
+        Attempt::new(&replicas.store.node.replica.map(), (writing(ATTEMPT, &[b"a", b"z"]), &[]), false, &[]);
+    assert_eq!(replicas.apply_at(RangeId::FIRST, 10, &decision.1.entry), Verdict::Done);
+    assert_eq!(
+        read_after_snapshot(&replicas, 12, 1),
+        Err(KvError::WouldBlock),
+        "the replica lacks the prepare"
+    );
+
+    // A replica with a prepared part asks its leader, although it has the last change.
+    assert_eq!(replicas.apply(SECOND, &prepares[0].1.entry), Verdict::Done);
+    assert_eq!(replicas.keys(12).unwrap(), ["a", "z"]);
+    assert_eq!(read_after_snapshot(&replicas, 30, 1), Err(KvError::WouldBlock));
+
+    let finish = Entry::Finish { attempt: ATTEMPT, timestamp: 10 }.encode();
+    assert_eq!(replicas.apply(SECOND, &finish), Verdict::Done);
+    assert_eq!(read_after_snapshot(&replicas, 30, 1), Ok(true));
+}
+
+#[test]
+fn a_restored_first_range_counts_all_ranges_as_changed() {
+    let mut source = Replicas::new();
+    let commit = Entry::Commit(writing(ATTEMPT, &[b"a"])).encode();
+    assert_eq!(source.apply_at(RangeId::FIRST, 10, &commit), Verdict::Done);
+    let (state, mut changes) = (MemoryState::default(), StateChanges::new());
+    source.machines[0].finish_batch(&mut changes);
+    state.write(&mut changes);
+
+    let mut replicas = Replicas::new();
+    replicas.machines[0].restore(state.handle()).unwrap();
+    assert_eq!(read_after_snapshot(&replicas, 12, 1), Err(KvError::WouldBlock));
+}
+
+#[test]
+fn the_log_alone_completes_the_table_of_changes_only_above_the_bound() {
+    let table = RangeChanges::new();
+    table.complete(5);
+    table.complete_from_log(10, 12);
+    assert_eq!(table.unchanged_between(SECOND), (10, 12));
+    table.complete_from_log(11, 20);
+    assert_eq!(table.unchanged_between(SECOND), (10, 20));
 }
 
 #[test]

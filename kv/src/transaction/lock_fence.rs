@@ -109,7 +109,7 @@ impl LockFences<'_> {
         let replica = self.link.node.replica.clone();
         self.link.make_readable(&replica, timestamp).await?;
         let key = self.key(fence);
-        let get = move |tier| Versions { replica: replica.clone(), timestamp, tier }.get(&key, false);
+        let get = move |tier| Versions { replica: replica.clone(), timestamp, tier }.get(&key);
         let value = match get(ReadTier::Memory) {
             Err(KvError::WouldBlock) => {
                 read_blocking(&self.link.node.replica.store(), move |_| get(ReadTier::Disk)).await?

@@ -74,6 +74,7 @@ bugs! {
     ReadsNotLocked = "a prepared transaction locks only the keys that it writes",
     SplitOverPrepared = "a split does not wait for the transactions that are prepared in the keys that move",
     MetadataIgnored = "a commit outside the first range gets a timestamp although the metadata has changed since its checks",
+    ParticipantsForgotten = "a replica serves later snapshots although its range has taken part in a commit that it lacks",
     IntentsNotLocked = "the intents of a large transaction do not lock their keys",
     UndoneChangeRevived = "an undo leaves the changes in a transaction's file valid",
     RunsNotValidated = "a validation ignores the changes in a transaction's files",
@@ -254,6 +255,7 @@ impl Bug {
             | Bug::RunsNotValidated
             | Bug::OneLoadChecked
             | Bug::MetadataIgnored => (3, &[Transfer]),
+            Bug::ParticipantsForgotten => (3, &[Reorder, Transfer]),
             Bug::LeadershipTrusted => (3, &[Pause, Isolate]),
             Bug::DeliveryAssumed | Bug::OverlapDelivered => (3, &[Isolate, Kill, Transfer]),
             Bug::ManifestAfterResume | Bug::ManifestChangeIgnored | Bug::ResumedAtMark => (3, &[]),
@@ -356,9 +358,11 @@ impl Bug {
     fn with_ranges(self, scenario: Scenario) -> Scenario {
         let (splits, registers, fsync_us) = match self {
             // The accounts are in two ranges, and conflicts are frequent.
-            Bug::PreparedNotValidated | Bug::ReadsNotLocked | Bug::IntentsNotLocked | Bug::PendingIgnored => {
-                (vec![b"r\x02".to_vec(), b"s".to_vec()], 2, 2_000)
-            }
+            Bug::PreparedNotValidated
+            | Bug::ReadsNotLocked
+            | Bug::ParticipantsForgotten
+            | Bug::IntentsNotLocked
+            | Bug::PendingIgnored => (vec![b"r\x02".to_vec(), b"s".to_vec()], 2, 2_000),
             // Most commits prepare in the range that is split next.
             Bug::SplitOverPrepared => ((0..8).map(|row| vec![b's', row]).collect(), 2, 2_000),
             // The first range has only the first account.
@@ -506,6 +510,7 @@ impl Bug {
             Bug::DeliveryAssumed | Bug::OverlapDelivered | Bug::UnconfirmedTimeProposed => return None,
             Bug::MarkedAfterTimestamp | Bug::PreparedNotValidated | Bug::ReadsNotLocked => return None,
             Bug::SplitOverPrepared | Bug::MetadataIgnored | Bug::LeadershipTrusted => return None,
+            Bug::ParticipantsForgotten => return None,
         })
     }
 
@@ -551,6 +556,7 @@ impl Bug {
             Bug::ReadsNotLocked => Some(InjectedKvBug::LeaveReadsUnlocked),
             Bug::SplitOverPrepared => Some(InjectedKvBug::SplitOverPrepared),
             Bug::MetadataIgnored => Some(InjectedKvBug::IgnoreMetadata),
+            Bug::ParticipantsForgotten => Some(InjectedKvBug::ForgetParticipants),
             Bug::IntentsNotLocked => Some(InjectedKvBug::LeaveIntentsUnlocked),
             Bug::UndoneChangeRevived => Some(InjectedKvBug::ReviveUndone),
             Bug::RunsNotValidated => Some(InjectedKvBug::ValidateWithoutRuns),

@@ -116,7 +116,8 @@ impl RaftDriver {
     /// Lets a replica do all work that is possible now. Returns the LSN of the last record that it has appended.
     pub fn pump(&mut self, replica: &mut RaftReplica, output: &mut impl ReplicaOutput) -> Option<Lsn> {
         let last = self.apply_and_append(replica, output);
-        // The lease must be current before a message tells other replicas of newly committed entries.
+        // The lease must be current before a message tells other replicas of newly committed entries. The term must be
+        // current before a vote leaves, because calls to the leader name it.
         replica.publish_lease();
         replica.publish_raft_status();
         replica.take_messages().for_each(|(to, message)| output.send(to, message));

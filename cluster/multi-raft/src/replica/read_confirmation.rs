@@ -4,7 +4,8 @@
 //! other leader can have committed an entry before these reads then. Three things show the term of a voter:
 //!
 //! - The leader knows its own.
-//! - A request contains that of its sender. So among three voters, a follower's request is answered at once.
+//! - A request contains that of its sender. So among three voters, a follower's request is answered at once. The same
+//!   holds for a call to the leader that names its [`CallerTerm`].
 //! - The answer to a *probe*: a heartbeat with a number that this process uses only once. All requests of one pass of
 //!   the event loop share a probe.
 //!
@@ -14,6 +15,7 @@
 
 use std::collections::BTreeMap;
 
+use api::CallerTerm;
 use bytes::Bytes;
 use core_types::{NodeId, is_injected};
 use raft::eraftpb::{Entry, Message, MessageType};
@@ -78,6 +80,14 @@ impl RaftReplica {
         }
         self.read_confirmations.requests.insert(from, request);
         self.read_confirmations.is_probe_due = true;
+    }
+
+    /// Returns whether this replica and `caller` alone prove that no later leader existed when the call was sent.
+    pub(super) fn is_confirmed_by(&self, caller: CallerTerm) -> bool {
+        self.is_leader()
+            && self.knows_commit_index()
+            && caller.term == self.core.raft.term
+            && self.has_majority(|voter| voter == self.node || voter == caller.node)
     }
 
     /// Sends a probe to the other voters, if requests have arrived since the last one.

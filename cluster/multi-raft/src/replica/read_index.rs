@@ -7,7 +7,7 @@
 //! arrive during a round wait for the next round. If a round gets no answer, because a message or the leader was lost,
 //! the replica repeats the request with the same number.
 
-use api::Completion;
+use api::{CallerTerm, Completion};
 use core_types::{Decoder, Encoder, Error};
 use raft::eraftpb::{Entry, Message, MessageType};
 
@@ -146,6 +146,17 @@ impl RaftReplica {
         self.unquiesce();
         self.reads.push(ReadWaiter::Read(completion));
         self.send_read_index();
+    }
+
+    /// Completes `completion` once the local state includes every entry that was acknowledged before `caller` read its term.
+    pub fn barrier_for_call(&mut self, caller: CallerTerm, completion: Completion<()>) {
+        if self.is_halted() || self.is_state_unusable() || !self.is_confirmed_by(caller) {
+            return self.barrier(completion);
+        }
+
+        // The call replaces the round, but the leader may still have to apply what it has committed.
+        self.reads.confirmed.push((self.core.raft.raft_log.committed, vec![ReadWaiter::Read(completion)]));
+        self.complete_reads(self.applied);
     }
 
     /// Requests the commit index from the leader, if a round needs it. While there is no leader, or this replica leads

@@ -43,7 +43,7 @@ impl ReplicaShared {
         // The applied index is read first, and written last, so it is never higher than the commit index.
         let applied_index = self.applied_index.load(Ordering::Acquire);
         RaftStatus {
-            term: self.term.load(Ordering::Relaxed),
+            term: self.term.load(Ordering::Acquire),
             leader: (leader != raft::INVALID_ID).then_some(NodeId(leader)),
             committed_index: self.committed_index.load(Ordering::Relaxed),
             applied_index,
@@ -87,7 +87,7 @@ impl RaftReplica {
     pub(super) fn publish_raft_status(&self) {
         let raft = &self.core.raft;
         self.shared.is_halted.store(self.is_halted(), Ordering::Relaxed);
-        self.shared.term.store(raft.term, Ordering::Relaxed);
+        self.shared.term.store(raft.term, Ordering::Release);
         let previous_leader = self.shared.leader.load(Ordering::Relaxed);
         if raft.leader_id != previous_leader && raft.leader_id != raft::INVALID_ID {
             self.shared.leader_changes.fetch_add(1, Ordering::Relaxed);

@@ -156,7 +156,8 @@ impl Reporter {
             let groups =
                 status.groups.iter().chain(&status.ranges).filter(may_succeed).map(|replica| replica.group);
             let groups = groups.filter(|group| is_selected(*group)).collect();
-            let barrier = |group, completion| context.post(Event::Barrier { group, completion });
+            let barrier =
+                |group, completion| context.post(Event::Barrier { group, caller: None, completion });
             collect(&context.rpc, BARRIER_LIMIT, groups, barrier, |passed| {
                 next(passed.into_keys().collect())
             });

@@ -97,7 +97,10 @@ pub(crate) async fn next_removal(context: &NodeContext, node_status: &NodeStatus
 /// that were added in the meantime.
 pub(crate) async fn confirmed_status(context: &NodeContext) -> Result<NodeStatus, Error> {
     for replica in context.status().await?.groups {
-        future_of(|completion| context.post(Event::Barrier { group: replica.group, completion })).await?;
+        future_of(|completion| {
+            context.post(Event::Barrier { group: replica.group, caller: None, completion })
+        })
+        .await?;
     }
     context.status().await
 }

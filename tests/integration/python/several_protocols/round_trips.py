@@ -31,12 +31,12 @@ def connect(node):
     return psycopg.connect(host=host, port=port, user="postgres", dbname="postgres", autocommit=True)
 
 
-def measure(name, limit, request, times=15, pause_s=0):
+def measure(name, limit, request, times=15, before=lambda: None):
     """Prints the round trips of a request. Returns a list with its name if even the fastest has more than `limit`.
     Other tests and the renewal of an idle leader's lease add to single times."""
 
     def once():
-        time.sleep(pause_s)
+        before()
         began = time.monotonic()
         request()
         return (time.monotonic() - began) / ROUND_TRIP_S
@@ -66,8 +66,10 @@ for key in range(RANGES + 1):
 keys = itertools.cycle(range(RANGES + 1))
 failed += measure("SQL: write elsewhere, range 0", 4, lambda: pay(away))
 failed += measure("SQL: write elsewhere, range 3", allowed(4, 6), lambda: pay(away, 3))
-failed += measure("SQL: read elsewhere", allowed(1, 2), lambda: balance(away, next(keys)))
-failed += measure("SQL: read elsewhere, with a staleness", 0, lambda: balance(stale, next(keys)), 200, 0.01)
+failed += measure("SQL: read elsewhere", 1, lambda: balance(away, next(keys)))
+failed += measure("SQL: read elsewhere, after a commit", 1, lambda: balance(away, 3), before=lambda: pay(home, 5))
+pause = lambda: time.sleep(0.01)
+failed += measure("SQL: read elsewhere, with a staleness", 0, lambda: balance(stale, next(keys)), 200, pause)
 
 s3_checks.client(HOME["s3"], None).create_bucket(Bucket="regions")
 for place, node, small in ("at home", HOME, allowed(3, 5)), ("elsewhere", AWAY, 6):

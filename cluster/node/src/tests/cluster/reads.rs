@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use api::CallerTerm;
+
 use super::*;
 
 /// Returns whether a request has no answer yet.
@@ -23,6 +25,21 @@ impl Cluster {
     fn deliver(&mut self, to: u64, messages: Vec<QueuedMessage>) {
         self.network.to.lock().insert(NodeId(to), messages.into());
         while self.step(to, true) {}
+    }
+
+    fn caller_term(&mut self, id: u64) -> CallerTerm {
+        let status = self.node(id).store().state_machines.raft_status(TALLY_GROUP).unwrap();
+        CallerTerm { node: NodeId(id), term: status.term }
+    }
+
+    /// Returns whether node `id` passes a barrier for `caller` without getting any message.
+    fn confirms_alone(&mut self, id: u64, caller: CallerTerm) -> bool {
+        let store = self.node(id).store();
+        let permit = permit(store, Action::Read, Resource::StateMachine(TALLY_GROUP));
+        let mut read =
+            future_of(|done| store.state_machines.barrier_for_call(permit, TALLY_GROUP, caller, done));
+        self.deliver(id, Vec::new());
+        Pin::new(&mut read).poll(&mut Context::from_waker(Waker::noop())) == Poll::Ready(Ok(()))
     }
 
     /// Runs all nodes but `paused`, whose clock stands still. Messages to this node are lost.
@@ -109,6 +126,33 @@ fn a_follower_that_has_seen_a_later_term_confirms_no_earlier_leader() {
         answers.any(|text| text.contains("ReadIndex answer"))
     });
     assert_eq!(is_answered, [false, true]);
+}
+
+#[test]
+fn a_call_confirms_the_leader_only_if_both_form_a_majority() {
+    let mut cluster = Cluster::with_learner(8);
+    cluster.run_ticks(60);
+    let (leader, follower) = (cluster.leader(), cluster.follower());
+    let callers = [follower, leader, 4].map(|id| cluster.caller_term(id));
+    assert_eq!(callers.map(|caller| cluster.confirms_alone(leader, caller)), [true, false, false]);
+    assert!(!cluster.confirms_alone(follower, callers[1]), "a follower confirms nothing");
+
+    let mut cluster = Cluster::of(9, 5, Members::of((1..=5).map(NodeId)));
+    cluster.run_ticks(60);
+    let (leader, follower) = (cluster.leader(), cluster.follower());
+    let caller = cluster.caller_term(follower);
+    assert!(!cluster.confirms_alone(leader, caller));
+}
+
+#[test]
+fn a_caller_that_has_seen_a_later_term_confirms_no_earlier_leader() {
+    let mut cluster = three_voters(10);
+    let leader = cluster.leader();
+    cluster.run_ticks_without(leader, 80);
+    let next = cluster.leader();
+    let caller = cluster.caller_term(6 - leader - next);
+    assert_eq!([leader, next].map(|id| cluster.confirms_alone(id, caller)), [false, true]);
+    assert!(cluster.status(leader).is_leader);
 }
 
 #[test]
