@@ -8,7 +8,9 @@ use std::{
     sync::atomic::{AtomicUsize, Ordering::Relaxed},
 };
 
-use mimalloc::MiMalloc;
+use libmimalloc_sys::{
+    mi_free, mi_malloc, mi_malloc_aligned, mi_realloc, mi_realloc_aligned, mi_zalloc, mi_zalloc_aligned,
+};
 
 #[cfg(debug_assertions)]
 use crate::allocation_counts;
@@ -19,6 +21,16 @@ use crate::request_memory::count;
 /// Do not mark its methods `#[inline]`. The crate `server` would optimize them less, and requests would need 5 % more instructions.
 pub struct Allocator;
 
+/// Alignment that mimalloc gives to every block of at least this size, in bytes.
+const NATURAL_ALIGNMENT: usize = 16;
+
+/// Returns whether mimalloc's plain functions give a block of `size` bytes this alignment.
+///
+/// Its functions for aligned blocks often take a larger size class, even if the alignment is small. That wastes memory.
+fn is_natural(size: usize, alignment: usize) -> bool {
+    alignment <= NATURAL_ALIGNMENT.min(size)
+}
+
 #[allow(unsafe_code, reason = "an allocator has no safe interface")]
 // SAFETY: Each method passes its arguments to mimalloc, which has the same contract. Counting allocates nothing.
 unsafe impl GlobalAlloc for Allocator {
@@ -26,19 +38,27 @@ unsafe impl GlobalAlloc for Allocator {
         count(layout.size().cast_signed());
         #[cfg(debug_assertions)]
         allocation_counts::add(layout.size());
-        unsafe { MiMalloc.alloc(layout) }
+        let (size, alignment) = (layout.size(), layout.align());
+        unsafe {
+            if is_natural(size, alignment) { mi_malloc(size) } else { mi_malloc_aligned(size, alignment) }
+        }
+        .cast()
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         count(layout.size().cast_signed());
         #[cfg(debug_assertions)]
         allocation_counts::add(layout.size());
-        unsafe { MiMalloc.alloc_zeroed(layout) }
+        let (size, alignment) = (layout.size(), layout.align());
+        unsafe {
+            if is_natural(size, alignment) { mi_zalloc(size) } else { mi_zalloc_aligned(size, alignment) }
+        }
+        .cast()
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         count(-layout.size().cast_signed());
-        unsafe { MiMalloc.dealloc(pointer, layout) };
+        unsafe { mi_free(pointer.cast()) };
         note_freed(layout.size());
     }
 
@@ -46,7 +66,11 @@ unsafe impl GlobalAlloc for Allocator {
         count(new_size.cast_signed() - layout.size().cast_signed());
         #[cfg(debug_assertions)]
         allocation_counts::add(new_size.saturating_sub(layout.size()));
-        let moved = unsafe { MiMalloc.realloc(pointer, layout, new_size) };
+        let moved: *mut u8 = if is_natural(new_size, layout.align()) {
+            unsafe { mi_realloc(pointer.cast(), new_size) }.cast()
+        } else {
+            unsafe { mi_realloc_aligned(pointer.cast(), new_size, layout.align()) }.cast()
+        };
         if moved != pointer {
             note_freed(layout.size());
         }
@@ -100,11 +124,35 @@ pub fn return_unused_memory() {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    #[allow(unsafe_code, reason = "an allocator has no safe interface")]
+    fn blocks_are_aligned_and_take_no_larger_size_class() {
+        for (size, alignment) in (1..=2048).flat_map(|size| [1, 8, 16, 64].map(|it| (size, it))) {
+            let layout = Layout::from_size_align(size, alignment).expect("a power of two");
+            let grown = Layout::from_size_align(3 * size, alignment).expect("a power of two");
+            // SAFETY: Each block is freed once, with its last layout.
+            unsafe {
+                for block in [Allocator.alloc(layout), Allocator.alloc_zeroed(layout)] {
+                    assert!(block.addr().is_multiple_of(alignment), "{layout:?}");
+                    if alignment <= 16 && size >= 16 {
+                        let usable = libmimalloc_sys::mi_usable_size(block.cast());
+                        assert_eq!(usable, libmimalloc_sys::mi_good_size(size), "{layout:?}");
+                    }
+                    let moved = Allocator.realloc(block, layout, grown.size());
+                    assert!(moved.addr().is_multiple_of(alignment), "{grown:?}");
+                    Allocator.dealloc(moved, grown);
+                }
+            }
+        }
+    }
+
     #[test]
     #[allow(unsafe_code, reason = "options of mimalloc have no safe interface")]
     fn the_number_of_the_option_is_right() {
         // SAFETY: The function only reads an option.
-        let default = unsafe { libmimalloc_sys::mi_option_get(super::PURGE_DELAY) };
+        let default = unsafe { libmimalloc_sys::mi_option_get(PURGE_DELAY) };
         assert_eq!(default, 1000);
     }
 }
