@@ -116,6 +116,12 @@ struct State {
     awaited_bytes: Option<usize>,
 }
 
+impl State {
+    fn unsent(&self) -> usize {
+        self.waiting.len() + self.taken
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CloseState {
     /// The connection is open.
@@ -283,8 +289,7 @@ impl Outbox {
 
     /// Returns the number of bytes that were pushed but not sent yet.
     pub fn unsent(&self) -> usize {
-        let state = self.lock();
-        state.waiting.len() + state.taken
+        self.lock().unsent()
     }
 
     /// Waits until at most `max_unsent_bytes` are unsent. A connection that has ended has no unsent bytes.
@@ -292,7 +297,7 @@ impl Outbox {
         loop {
             let room = {
                 let mut state = self.lock();
-                if state.waiting.len() + state.taken <= max_unsent_bytes {
+                if state.unsent() <= max_unsent_bytes {
                     return;
                 }
                 state.awaited_bytes = state.awaited_bytes.max(Some(max_unsent_bytes));
@@ -344,7 +349,7 @@ impl Outbox {
     /// Returns whether the connection must end, and the number of [unsent](Outbox::unsent) bytes at that moment.
     pub(crate) fn status(&self) -> (CloseState, usize) {
         let state = self.lock();
-        (state.close_state, state.waiting.len() + state.taken)
+        (state.close_state, state.unsent())
     }
 
     /// Completes when the connection's task must act: when responses wait and `wake_condition` includes them, or when
@@ -446,7 +451,7 @@ impl Outbox {
 
     /// Updates the reservation after the number of unsent bytes has changed, and wakes the tasks that have room now.
     fn count_unsent(&self, state: &mut State) {
-        let unsent = state.waiting.len() + state.taken;
+        let unsent = state.unsent();
         state.memory.move_to(self.budget.pool());
         state.memory.resize(unsent);
         if state.awaited_bytes.take_if(|awaited| unsent <= *awaited).is_some() {

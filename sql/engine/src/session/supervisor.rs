@@ -26,8 +26,6 @@ use crate::{
 const TIMED_STEPS: usize = 2048;
 /// Time after which work leaves its worker thread, even if it has counted few steps.
 const MAX_WORKER_TIME: Duration = Duration::from_millis(5);
-/// Number of bytes that no work can allocate. Excluding them resets a meter, whose count is never negative.
-const ALL_BYTES: isize = isize::MAX / 2;
 
 /// Applies the limits of one statement or message: its time, its memory, and requests to cancel it.
 #[derive(Clone)]
@@ -101,7 +99,7 @@ impl Supervisor {
         let own_meter = (!must_be_short).then(|| self.services.memory.meter());
         own_meter.as_ref().unwrap_or(&self.services.short_work_meter).measure(|| {
             let outcome = supervise(check, work);
-            request_memory::exclude(ALL_BYTES);
+            request_memory::exclude_all();
             outcome
         })
     }
