@@ -1,7 +1,8 @@
-"""Measures transactions of SQL over ranges with pgbench: `python3 bench/ranges.py BINARY [EARLIER_BINARY | --leases]`.
+"""Measures transactions of SQL over ranges with pgbench: `python3 bench/ranges.py BINARY [EARLIER_BINARY | OPTION]`.
 
 It needs `psql` and `pgbench`, and prints tables in Markdown. With an earlier binary, it compares both without a split
-instead. With `--leases`, it compares three nodes without and with leases.
+instead. With `--leases`, it compares three nodes without and with leases. With `--timestamps`, it measures the node that
+has the timestamps and locks.
 """
 
 import signal
@@ -68,6 +69,35 @@ def print_cost_of_rounds(binary):
             print("|", " | ".join([name, *times, *cpu]), "|", flush=True)
 
 
+def print_cost_of_timestamps(binary: str) -> None:
+    """Prints the CPU time of the first range's leader, which has neither clients nor a replica of their rows."""
+    print("| transaction | clients | per second | CPU of that node, µs |\n|---|--:|--:|--:|")
+    with cluster(binary, 4) as nodes:
+        # Each range has three replicas, which spread evenly. So each node lacks one of four ranges.
+        tables = [f"rows_{number}" for number in range(4)]
+        for table in tables:
+            create(nodes[0], table)
+            nodes[0].sql(f"ALTER TABLE {table} SPLIT AT VALUES (0)")
+        nodes[0].await_health()
+
+        def ranges(clause: str = "") -> list[list[str]]:
+            return [line.split("|") for line in nodes[0].sql(f"SHOW RANGES {clause}").splitlines()]
+
+        leader = ranges()[0][4]
+        table = next(it for it in tables if leader not in ranges(f"FROM TABLE {it}")[-1][5].split(","))
+        service = nodes[int(leader) - 1]
+        others = [node for node in nodes if node is not service]
+
+        for name in "update", "read":
+            script = KEY + CASES[f"{name}, another range"].replace("split", table)
+            for clients in 3, 24, 192:
+                before_s = service.cpu_seconds()
+                count = finish([pgbench(node, script, clients // len(others), SECONDS) for node in others])
+                cpu_us = (service.cpu_seconds() - before_s) / count * 1e6
+                print(f"| {name} | {clients} | {count / SECONDS:,.0f} | {cpu_us:.0f} |", flush=True)
+        assert ranges()[0][4] == leader, "the leader of the first range has changed"
+
+
 def print_cases(binary, size):
     with cluster(binary, size) as nodes:
         create_both(nodes[0])
@@ -113,6 +143,8 @@ def print_delays(nodes, name):
 def main(binary, earlier=None):
     if earlier == "--leases":
         return print_cost_of_rounds(binary)
+    if earlier == "--timestamps":
+        return print_cost_of_timestamps(binary)
     if earlier:
         print("| nodes | transaction | CPU time, as a multiple of the earlier binary's |\n|---|---|--:|")
         for size in 1, 3:

@@ -10,6 +10,7 @@ speed of a shared machine changes from one minute to the next. The workloads are
     simple          the read of point_select through the simple protocol
     unprepared      the same through the extended protocol, as an unnamed statement
     connect         the same through the simple protocol, with a new connection for each query
+    mostly_reads    the read of point_select, but every twentieth statement is an update
     tpcc            TPC-C with go-tpc
     spanner_read    a read by key with Spanner's client; PostgreSQL gets a query through psycopg
     spanner_commit  a serializable transaction with one update, through the same clients

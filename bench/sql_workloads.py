@@ -102,6 +102,9 @@ class Sysbench(Tool):
         output_of([*self.command("read_write", server, server.hosts()[0]), "prepare"])
         split_evenly(server, "sbtest1", self.table_rows)
 
+        # Until the first write outside the first range, the log of that range alone gives readers their snapshots.
+        server.sql(f"UPDATE sbtest1 SET c = c WHERE id = {self.table_rows}")
+
     def commands(self, workload: str, load: Load) -> list[Command]:
         commands: list[Command] = []
         for host, clients in load.shares():
@@ -132,7 +135,12 @@ class Pgbench(Tool):
     program: Path
     sysbench: Sysbench
 
-    OPTIONS = {"simple": ["-Msimple"], "unprepared": ["-Mextended"], "connect": ["-Msimple", "--connect"]}
+    OPTIONS = {
+        "simple": ["-Msimple"],
+        "unprepared": ["-Mextended"],
+        "connect": ["-Msimple", "--connect"],
+        "mostly_reads": ["-Mprepared"],
+    }
     workloads = tuple(OPTIONS)
 
     def prepare(self, server: Server) -> None:
@@ -140,7 +148,11 @@ class Pgbench(Tool):
 
     def commands(self, workload: str, load: Load) -> list[Command]:
         script = load.folder / "script.sql"
-        script.write_text(f"\\set id random(1, {self.sysbench.table_rows})\nSELECT c FROM sbtest1 WHERE id = :id;\n")
+        statement = "SELECT c FROM sbtest1 WHERE id = :id;\n"
+        if workload == "mostly_reads":
+            update = "UPDATE sbtest1 SET c = 'changed' WHERE id = :id;\n"
+            statement = f"\\if random(1, 20) = 1\n{update}\\else\n{statement}\\endif\n"
+        script.write_text(f"\\set id random(1, {self.sysbench.table_rows})\n{statement}")
 
         commands: list[Command] = []
         for host, clients in load.shares():
