@@ -490,10 +490,7 @@ impl<'a> Executor<'a> {
         if self.is_serializable() {
             layout.used_tables().try_for_each(|oid| self.use_definition(oid, None))?;
         }
-        layout
-            .locked_tables
-            .iter()
-            .try_for_each(|oid| self.use_definition(*oid, Some(LockMode::RowShare)))?;
+        layout.locked_tables.iter().try_for_each(|oid| self.protect_row_keys(*oid))?;
         Ok(layout
             .rules
             .keys()

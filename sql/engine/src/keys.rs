@@ -6,6 +6,7 @@
 //! 1 0x3fff database OID                flags a table that `LOCK TABLE` has locked exclusively; see `lock_mark_key`
 //! 1 database                           the version of its schema
 //! 1 database OID                       the definition of a namespace, table, sequence, type or function
+//! 1 database OID 0                     never has a value; see `rewrite_key`
 //! 3 key of a definition, transaction   never has a value; deleted by a transaction that begins to use the definition
 //! 4                                    the OID of the next database
 //! 5 database key                       the holders of an advisory lock
@@ -87,6 +88,13 @@ pub(crate) fn definition_key(database: u32, oid: u32) -> Vec<u8> {
         return [&TEMPORARY_SCHEMA[..], &oid.to_be_bytes()].concat();
     }
     [&[SCHEMA][..], &database.to_be_bytes(), &oid.to_be_bytes()].concat()
+}
+
+/// Returns the key that a schema change deletes when it drops a table, or gives its rows new keys.
+///
+/// A transaction that locks rows checks this key. If it loses its locks, the checks of the old keys miss all later changes.
+pub(crate) fn rewrite_key(database: u32, oid: u32) -> Vec<u8> {
+    [&definition_key(database, oid)[..], &[0]].concat()
 }
 
 /// Says what a new storage holds.

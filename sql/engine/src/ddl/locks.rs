@@ -63,11 +63,14 @@ pub(super) fn lock_changes(change: &mut Change<'_, '_>, changed: &[u32]) -> RunR
         change.executor.lock(database_key(&old.database.name), LockMode::Update);
     }
     for (oid, is_changed) in is_changed {
+        let before = old.tables.get(&oid);
         let after = change.schema.tables.get(&oid);
-        let is_noticed = old
-            .tables
-            .get(&oid)
-            .is_some_and(|before| after.is_none_or(|after| readers_notice(before, after)));
+        let is_noticed = before.is_some_and(|before| after.is_none_or(|after| readers_notice(before, after)));
+        let is_rewritten =
+            before.is_some_and(|before| after.is_none_or(|after| before.storage != after.storage));
+        if is_rewritten && change.mode == LockMode::AccessExclusive {
+            change.executor.announce_rewrite(oid)?;
+        }
         if change.closed_table == Some(oid) || (is_noticed && change.mode == LockMode::AccessExclusive) {
             change.executor.lock_out_readers(oid)?;
         }

@@ -7,7 +7,9 @@ use sql_types::{Datum, SqlError, SqlResult, SqlState};
 use super::{Executor, Purpose, ReadCheck, frame::Frame, lock_intervals::MAX_ROW_LOCKS};
 use crate::{
     interruption::{LockName, RunResult, Wait, lock_not_available},
-    keys::{Users, advisory_key, definition_key, lock_mark_key, prefix_range, use_key, users_key},
+    keys::{
+        Users, advisory_key, definition_key, lock_mark_key, prefix_range, rewrite_key, use_key, users_key,
+    },
     plan::{AdvisoryCall, RowLock},
     schema::is_temporary,
     table_locks::{announce_table_lock, check_table_lock, lock_mode, lockable_tables},
@@ -61,6 +63,18 @@ impl Executor<'_> {
     /// Lets changes of a definition wait until this transaction has ended.
     pub(super) fn protect_definition(&self, oid: u32) -> SqlResult<()> {
         self.use_definition(oid, Some(LockMode::RowExclusive)).and_then(|()| self.use_definition(oid, None))
+    }
+
+    /// Keeps the rows of a table under their keys until this transaction has ended, so that it can lock them.
+    pub(super) fn protect_row_keys(&self, oid: u32) -> SqlResult<()> {
+        // A check of the definition would also fail after the changes that this lock permits, such as a new index.
+        self.use_definition(oid, Some(LockMode::RowShare))?;
+        self.check(ReadCheck::Key(rewrite_key(self.state.schema.database.oid, oid)))
+    }
+
+    /// Makes the transactions fail that still rely on [`Executor::protect_row_keys`], because they have lost their lock.
+    pub(crate) fn announce_rewrite(&self, oid: u32) -> RunResult<()> {
+        self.write(rewrite_key(self.state.schema.database.oid, oid), None)
     }
 
     /// Locks a definition, or checks it if there is no mode. The statements of a loop do that only once.

@@ -2,6 +2,7 @@
 
 use std::{pin::pin, time::Duration};
 
+use kv::testing::TestGroup;
 use runtime::time::timeout;
 
 use super::{
@@ -28,6 +29,37 @@ async fn the_locks_of_a_parent_hold_for_each_unique_key() {
     assert_eq!(after_waiting(&mut b, change, &mut a, "COMMIT").await, "UPDATE 1");
     run(&mut a, &format!("BEGIN; {change}")).await;
     assert_eq!(after_waiting(&mut b, shared, &mut a, "COMMIT").await, "22");
+}
+
+#[tokio::test]
+async fn a_transaction_that_has_lost_its_row_lock_fails_once_the_rows_have_new_keys() {
+    for (change, is_failing) in [
+        ("ALTER TABLE t ADD r float DEFAULT random(); DELETE FROM t WHERE id = 1", true),
+        ("TRUNCATE t", true),
+        ("DROP TABLE t; CREATE TABLE t (id int)", true),
+        ("CREATE INDEX ON t (n)", false),
+    ] {
+        let (engine, mut a, mut b) = two_sessions().await;
+        run(&mut a, "BEGIN; SELECT FROM t WHERE id = 1 FOR UPDATE").await;
+        engine.group.set_leader(None);
+        engine.group.set_leader(Some(TestGroup::LOCAL));
+        run(&mut b, change).await;
+
+        let answer = ask(&mut a, "SELECT id FROM t WHERE id = 1").await;
+        assert!(if is_failing { answer.contains("40001") } else { answer == "1" }, "{change}: {answer}");
+    }
+}
+
+#[tokio::test]
+async fn a_locking_query_that_has_waited_for_a_rewrite_finds_the_rows() {
+    let (_engine, mut a, mut b) = two_sessions().await;
+    run(&mut a, "BEGIN; ALTER TABLE t ADD r float DEFAULT random()").await;
+    run(&mut b, "BEGIN").await;
+    assert_eq!(
+        after_waiting(&mut b, "SELECT id FROM t WHERE id = 1 FOR UPDATE", &mut a, "COMMIT").await,
+        "1"
+    );
+    run(&mut b, "UPDATE t SET n = 0 WHERE id = 1; TRUNCATE t; COMMIT").await;
 }
 
 #[tokio::test]
