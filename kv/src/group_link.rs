@@ -143,7 +143,10 @@ impl GroupLink {
     /// Returns this node's term for a call to the leader of `range`. The answer covers only what has happened before now.
     pub(crate) fn caller_term(&self, range: RangeId) -> Option<CallerTerm> {
         let cluster = self.group.cluster();
-        let term = self.group_of(range).status().term;
+        let status = self.group_of(range).status();
+
+        // A replica without a state may replace one that has voted in a later term. No leader has the term 0.
+        let term = if status.applied_index > 0 { status.term } else { 0 };
         cluster.has(Feature::CallerTerms).then_some(CallerTerm { node: cluster.local, term })
     }
 

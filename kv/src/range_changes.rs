@@ -57,7 +57,7 @@ impl RangeChanges {
         self.complete(newest);
     }
 
-    /// Returns two timestamps. No change of `range` is later than the first and not later than the second.
+    /// Returns `(since, until)`, such that no change of `range` has `since < timestamp <= until`.
     pub(crate) fn unchanged_between(&self, range: RangeId) -> (u64, u64) {
         assert_ne!(range, RangeId::FIRST, "the changes of the first range are not recorded");
         let until = self.complete_until.load(SeqCst);

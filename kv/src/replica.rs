@@ -195,7 +195,7 @@ pub(crate) struct Replica {
     index: AtomicU64,
     has_prepared: AtomicBool,
     has_splits: AtomicBool,
-    /// The leader has confirmed that this replica knows of all commits up to this timestamp.
+    /// This replica knows of all commits up to this timestamp, as its leader or the timestamp service has confirmed.
     readable_until: AtomicU64,
     is_leader: AtomicBool,
     /// Lets callers on this node reach the range's leader without a message. `None` until the leader's task has started.

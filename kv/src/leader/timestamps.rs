@@ -44,7 +44,8 @@ impl TimestampService<'_> {
         if last.0 < epoch {
             let bound = self.bound(epoch)?;
             *last = (epoch, last.1.max(bound));
-            node.range_changes.record(RangeSlots::ALL, bound);
+            // A first range that has lost its majority may have forgotten a later bound, so the clock counts too.
+            node.range_changes.record(RangeSlots::ALL, bound.max(node.time_us()));
             node.hear_of(bound);
         }
         Ok(epoch)
