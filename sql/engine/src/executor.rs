@@ -69,7 +69,7 @@ use std::{
 };
 
 use core_types::{ReadTier, RoleId};
-use kv::{KvTransaction, LockMode};
+use kv::KvTransaction;
 use runtime::{
     Clock,
     compute::ComputeQueue,
