@@ -65,7 +65,7 @@ for key in range(RANGES + 1):
     failed += measure(f"SQL: write at home, range {key}", allowed(1, 3 if key else 2), lambda: pay(home, key))
 keys = itertools.cycle(range(RANGES + 1))
 failed += measure("SQL: write elsewhere, range 0", 4, lambda: pay(away))
-failed += measure("SQL: write elsewhere, range 3", allowed(4, 6), lambda: pay(away, 3))
+failed += measure("SQL: write elsewhere, range 3", allowed(4, 5), lambda: pay(away, 3))
 failed += measure("SQL: read elsewhere", 1, lambda: balance(away, next(keys)))
 failed += measure("SQL: read elsewhere, after a commit", 1, lambda: balance(away, 3), before=lambda: pay(home, 5))
 pause = lambda: time.sleep(0.01)
