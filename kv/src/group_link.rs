@@ -126,8 +126,8 @@ impl GroupLink {
         }
     }
 
-    /// Returns when the local replica of `range` has every entry that was acknowledged before `caller` sent its call, or else
-    /// before now. Tries once.
+    /// Waits until the local replica of `range` has every entry that was acknowledged before now. Tries once.
+    /// With a `caller`, covers only the entries that were acknowledged before the caller read its term.
     pub(crate) async fn barrier(&self, range: RangeId, caller: Option<CallerTerm>) -> Result<(), Error> {
         let group = self.group_of(range);
         if group.is_current() {
@@ -140,12 +140,14 @@ impl GroupLink {
         .await
     }
 
-    /// Returns this node's term for a call to the leader of `range`. The answer covers only what has happened before now.
+    /// Returns the Raft term of the local replica of `range`, or `None` while the cluster has nodes that cannot read it.
+    ///
+    /// A leader that relies on this term may miss later commits. So read it after the timestamps that the call must cover.
     pub(crate) fn caller_term(&self, range: RangeId) -> Option<CallerTerm> {
         let cluster = self.group.cluster();
         let status = self.group_of(range).status();
 
-        // A replica without a state may replace one that has voted in a later term. No leader has the term 0.
+        // An empty replica may succeed one that has voted in a later term. It sends the term 0, which confirms no leader.
         let term = if status.applied_index > 0 { status.term } else { 0 };
         cluster.has(Feature::CallerTerms).then_some(CallerTerm { node: cluster.local, term })
     }

@@ -119,8 +119,8 @@ impl Leader {
         }
     }
 
-    /// Fails if another leader has taken over before `caller` sent its call, or else before now. Afterwards, the replica has
-    /// all entries of that time.
+    /// Passes a read barrier, and fails if another leader has ended `epoch`.
+    /// With a `caller`, the barrier covers only the entries that were acknowledged before the caller read its term.
     pub(crate) async fn confirm(&self, epoch: u64, caller: Option<CallerTerm>) -> Result<(), Error> {
         if is_injected!(self.link.node.settings.injected_bug, InjectedKvBug::TrustLeadership) {
             return Ok(());
@@ -129,8 +129,8 @@ impl Leader {
         if self.holds(epoch) { Ok(()) } else { Err(deposed()) }
     }
 
-    /// Returns the index at which a replica has all commits whose timestamps were issued before `caller` sent its call,
-    /// or else before now.
+    /// Returns the index at which a replica has all commits whose timestamps were issued before now.
+    /// With a `caller`, covers only the timestamps that were issued before the caller read its term.
     pub(crate) async fn read_index(&self, epoch: u64, caller: Option<CallerTerm>) -> Result<u64, Error> {
         debug_assert!(epoch > 0, "a leader takes over before it answers readers");
         let later = self.marks.lock().next;
@@ -232,7 +232,7 @@ impl Leader {
         let own = RangeSlots::of(&[self.replica.id]);
         match Entry::decode(&proposal.entry) {
             Ok(Entry::Commit(decision)) => own | self.link.node.participants_of(&decision),
-            // Replicas refuse an entry that does not decode.
+            // Only a commit has participants, and replicas refuse an entry that does not decode.
             _ => own,
         }
     }

@@ -16,11 +16,11 @@ use crate::formats::{
     records::RangeId,
 };
 
-/// A table as it is sent: the timestamp up to which it is complete, and then its slots.
+/// The wire form of [`RangeChanges`]: `complete_until`, and then the timestamp of each slot.
 pub(crate) type RangeChangesCopy = [u64; 1 + SLOTS];
 
 /// Holds an upper bound for the last change of each range but the first. All its timestamps only rise.
-/// Ranges that share a slot only ask their leaders more often.
+/// Several ranges may share a slot. That is safe: a change of one only makes the readers of the others ask their leader.
 ///
 /// Writers raise the slots before `complete_until`, and readers load them in the opposite order.
 pub(crate) struct RangeChanges {
@@ -72,7 +72,7 @@ impl RangeChanges {
         copy
     }
 
-    /// Adds the table of another node.
+    /// Raises each timestamp to its value in the table of another node.
     pub(crate) fn merge(&self, [complete_until, changed_at @ ..]: RangeChangesCopy) {
         for (slot, timestamp) in self.changed_at.iter().zip(changed_at) {
             // Most slots stay the same, and a load costs less than an update.

@@ -322,7 +322,7 @@ impl Replica {
         }
     }
 
-    /// Lets this replica serve readers up to `until`, if it has all commits up to `since`. The range must not change between them.
+    /// Lets this replica serve readers up to `until`, if it has all commits up to `since`. No commit may lie between both.
     pub(crate) fn skip_unchanged(&self, since: u64, until: u64) {
         let state = self.read();
 

@@ -72,7 +72,7 @@ pub enum InjectedKvBug {
     SplitOverPrepared,
     /// A leader stamps a commit although the metadata has changed since its checks.
     IgnoreMetadata,
-    /// A commit counts as a change only of the range that decides it.
+    /// The table of changed ranges omits the participants of a two-phase commit.
     ForgetParticipants,
     /// The intents of a large transaction lock no keys.
     LeaveIntentsUnlocked,

@@ -54,7 +54,7 @@ impl GroupClient {
         }
     }
 
-    /// Lets the leader confirm a call of another node; see [`StateMachines::barrier_for_call`].
+    /// Passes a read barrier that counts the caller's Raft term towards the majority; see [`StateMachines::barrier_for_call`].
     pub fn barrier_for_call(&self, caller: CallerTerm, completion: Completion<()>) {
         match self.authorize(&Principal::Node, Action::Read) {
             Ok(permit) => self.state_machines.barrier_for_call(permit, self.group, caller, completion),

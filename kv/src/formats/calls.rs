@@ -8,15 +8,15 @@ use crate::formats::range_slots::RangeSlots;
 
 const WHAT: &str = "call";
 
-/// A request to a leader. For the first three, the leader must confirm that it still leads, which the caller's term makes cheap.
-/// Nodes send that term from [`api::Feature::CallerTerms`] on.
+/// A request to the leader of a range. A [`CallerTerm`] lets the leader confirm its leadership without a round of heartbeats.
+/// Nodes omit the term until the cluster has [`api::Feature::CallerTerms`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Call {
     /// Asks the first range for a timestamp that covers all acknowledged commits. The answer also has the index for it. Its
     /// content is a copy of the leader's [`RangeChanges`](crate::range_changes::RangeChanges).
     Snapshot(Option<CallerTerm>),
-    /// Asks the first range for `count` new timestamps, for entries that change `ranges`. The answer has the first one. Its
-    /// content is the timestamp of the last change of metadata before them. The ranges are sent only with a `caller`.
+    /// Asks the first range for `count` new timestamps, for entries that change `ranges`. The answer has the lowest
+    /// new timestamp, and as its content the timestamp of the last change of metadata. The ranges are sent only with a `caller`.
     Timestamps { count: u32, ranges: RangeSlots, caller: Option<CallerTerm> },
     /// Asks for the [index](crate::formats::records::Progress::index) that a replica must reach before it serves the sender's snapshots.
     ReadIndex(Option<CallerTerm>),
@@ -141,7 +141,7 @@ fn put_caller(out: &mut Encoder, caller: Option<CallerTerm>) {
     }
 }
 
-/// Reads the caller's term, unless the call ends here.
+/// Decodes the optional [`CallerTerm`] of a call. Returns `None` if no bytes remain.
 fn take_caller(reader: &mut Decoder<'_>) -> Result<Option<CallerTerm>, DecodeError> {
     if reader.rest().is_empty() {
         return Ok(None);

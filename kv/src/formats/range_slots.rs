@@ -1,4 +1,4 @@
-//! Defines a set of ranges with a fixed size, for calls and for [`crate::range_changes`].
+//! Defines a bitmask of ranges, for calls and for [`crate::range_changes`].
 
 use std::ops::BitOr;
 
@@ -7,7 +7,7 @@ use crate::formats::records::RangeId;
 /// Number of slots among which the ranges are divided.
 pub(crate) const SLOTS: usize = u64::BITS as usize;
 
-/// A set of ranges, with one bit for each slot. It also contains all other ranges of these slots.
+/// A bitmask of ranges. A range sets the bit of its id modulo [`SLOTS`], so the mask may include further ranges.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RangeSlots(pub(crate) u64);
 

@@ -57,7 +57,7 @@ impl TimestampService<'_> {
         if authority.epoch == epoch { Ok(authority.bound) } else { Err(deposed()) }
     }
 
-    /// Returns a timestamp up to which neither `epoch` nor a later one will issue any more, or 0 if `epoch` has ended.
+    /// Returns a timestamp that every future timestamp of any epoch exceeds, or 0 if `epoch` has ended.
     fn issued_until(&self, epoch: u64) -> u64 {
         // The epoch is checked last, so that `newest` is no commit of a later one.
         let newest = self.leader.replica.newest();

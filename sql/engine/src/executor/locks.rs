@@ -65,14 +65,14 @@ impl Executor<'_> {
         self.use_definition(oid, Some(LockMode::RowExclusive)).and_then(|()| self.use_definition(oid, None))
     }
 
-    /// Keeps the rows of a table under their keys until this transaction has ended, so that it can lock them.
+    /// Locks a table in `ROW SHARE` mode, and makes this transaction fail if the table is rewritten or dropped nevertheless.
     pub(super) fn protect_row_keys(&self, oid: u32) -> SqlResult<()> {
         // A check of the definition would also fail after the changes that this lock permits, such as a new index.
         self.use_definition(oid, Some(LockMode::RowShare))?;
         self.check(ReadCheck::Key(rewrite_key(self.state.schema.database.oid, oid)))
     }
 
-    /// Makes the transactions fail that still rely on [`Executor::protect_row_keys`], because they have lost their lock.
+    /// Deletes a table's [`rewrite_key`], which fails the transactions that have lost their row locks in that table.
     pub(crate) fn announce_rewrite(&self, oid: u32) -> RunResult<()> {
         self.write(rewrite_key(self.state.schema.database.oid, oid), None)
     }
